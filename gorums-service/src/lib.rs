@@ -8,6 +8,7 @@ pub mod cli;
 mod error;
 mod hooks;
 mod member;
+mod operators;
 mod service;
 mod settings;
 #[cfg(feature = "simulation")]
@@ -30,6 +31,7 @@ pub use backup::{Backup, BackupError};
 pub use error::Error;
 pub use gorums_store::Peer;
 pub use member::{MemberOptions, RunningService, Stage};
+pub use operators::OperatorCheck;
 pub use service::{Service, WithViews, WithoutViews};
 pub use settings::Settings;
 pub use start::Start;

@@ -12,7 +12,9 @@ use gorums_store::Disk;
 
 use crate::hooks::Hooks;
 use crate::member::{self, OpenFiles};
-use crate::{BoxError, Error, MemberOptions, RunningService, Settings, Stage, Start};
+use crate::{
+    BoxError, Error, MemberOptions, OperatorCheck, RunningService, Settings, Stage, Start,
+};
 
 /// Bounds the memory for clients. It is well below the usual limit on file descriptors.
 const MAX_CONNECTIONS: usize = 900;
@@ -69,6 +71,7 @@ enum Replica {
 /// A member that has loaded its state.
 pub(crate) struct Loaded {
     pub(crate) services: Router,
+    pub(crate) operators: OperatorCheck,
     /// `None` without views.
     pub(crate) member: Option<Member>,
     pub(crate) is_only_voter: bool,
@@ -180,7 +183,8 @@ impl<M> Service<M> {
         self
     }
 
-    /// Sets the callers that may change the members, and make a backup.
+    /// Sets the callers that may make a backup, and change the view. A protocol without views changes
+    /// its members itself, so it must check them with [`Start::operators`].
     ///
     /// By default, these are the callers with a member's certificate. Without TLS, a member cannot
     /// tell an operator from a client, so they are all callers that its interceptors admit.
@@ -247,6 +251,7 @@ impl Parts {
 
                 Ok(Loaded {
                     services: member.guard(services),
+                    operators: OperatorCheck::with_views(&member),
                     member: Some(member),
                     is_only_voter: false,
                 })
@@ -257,12 +262,14 @@ impl Parts {
                     disk,
                     listed,
                     is_founder,
+                    operators: OperatorCheck::without_views(system, self.operators(system)),
                     is_only_voter: Cell::new(false),
                 };
                 let services = replica(&start)?;
 
                 Ok(Loaded {
                     services,
+                    operators: start.operators,
                     member: None,
                     is_only_voter: start.is_only_voter.get(),
                 })
@@ -270,7 +277,7 @@ impl Parts {
         }
     }
 
-    pub(crate) fn operators(&self, system: &System) -> Operators {
+    fn operators(&self, system: &System) -> Operators {
         match &self.operators {
             Some(operators) => operators(),
             None if service::has_tls(system) => Operators::with_member_certificates(),

@@ -5,6 +5,8 @@ use std::cell::Cell;
 use gorums_runtime::{NodeId, System};
 use gorums_store::Disk;
 
+use crate::OperatorCheck;
+
 /// The start of a member [without views](crate::Service::without_views).
 #[derive(Debug)]
 pub struct Start<'a> {
@@ -12,6 +14,7 @@ pub struct Start<'a> {
     pub(crate) disk: Disk,
     pub(crate) listed: &'a [NodeId],
     pub(crate) is_founder: bool,
+    pub(crate) operators: OperatorCheck,
     pub(crate) is_only_voter: Cell<bool>,
 }
 
@@ -37,6 +40,11 @@ impl Start<'_> {
     /// the address of this member's first start.
     pub fn listed_ids(&self) -> &[NodeId] {
         self.listed
+    }
+
+    /// Returns the check for requests that only an operator may make, such as a change of members.
+    pub fn operators(&self) -> OperatorCheck {
+        self.operators.clone()
     }
 
     /// Lets the member serve without waiting for another. Call it only if the stored state shows

@@ -27,6 +27,10 @@ struct Arguments<C: Subcommand> {
 #[derive(Debug, Subcommand)]
 enum Own<C: Subcommand> {
     Read,
+    Lock {
+        cluster: String,
+        timeout: u32,
+    },
     Write {
         value: String,
     },
@@ -79,6 +83,16 @@ fn trailing_comma_is_an_error_where_the_next_entry_could_be_a_value() {
     ] {
         parse::<cli::Command>(line).unwrap_err();
     }
+}
+
+#[test]
+fn values_of_the_program_are_no_settings() -> Result<(), Box<dyn Error>> {
+    let arguments = parse::<cli::Command>("--cluster prod lock tenant 30")?;
+    let service = Service::new("test", |_| Ok(Router::new()));
+
+    let settings = service.settings(&arguments.cluster)?;
+    assert_eq!((&*settings.cluster, settings.timeout), ("prod", None));
+    Ok(())
 }
 
 #[test]

@@ -1,5 +1,6 @@
 //! The command-line interface.
 
+mod operators;
 mod preview;
 mod prompt;
 
@@ -11,6 +12,8 @@ use gorums_service::cli::CommandWithoutViews;
 use gorums_service::{BoxError, Service, Start};
 use harness::program::Program;
 use raft::Replica;
+
+use operators::OnlyOperators;
 
 const REPLACEMENT: &str = "start a server with a new id and --join, add it to every client's --peers \
     list, use the `members` command to replace this server with it, and restart the other servers \
@@ -53,5 +56,7 @@ fn load(start: &Start<'_>) -> Result<Router, BoxError> {
     if replica.is_only_voter() {
         start.declare_only_voter();
     }
-    Ok(replica.services())
+    Ok(replica
+        .services()
+        .intercept(OnlyOperators(start.operators())))
 }

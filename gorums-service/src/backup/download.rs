@@ -23,7 +23,7 @@ use crate::proto::backups_gorums::{BackupsConfiguration, methods};
 use crate::proto::{Paused, ReadRequest};
 
 /// The blocks that are on their way from one member. This bounds the memory of both processes.
-const MAX_PENDING_BLOCKS: usize = 4;
+const MAX_PENDING_BLOCKS: usize = 2;
 
 /// Copies all snapshots at once, because a member drops one that is not being read. Returns the
 /// members and their files.

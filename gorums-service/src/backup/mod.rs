@@ -197,16 +197,21 @@ impl Source {
         let cut = Cut::take(&answering).await.map_err(Failure::Transient)?;
 
         let copies = download::all(cut, target, settings.step_timeout(), report).await?;
-        let paths: Vec<PathBuf> = copies.iter().map(|(_, path)| path.clone()).collect();
-        blocking(move || stamp(&copies)).await?;
+        let without = match self {
+            Self::WithViews(_) => None,
+            Self::WithoutViews { without, .. } => Some(without.clone()),
+        };
 
-        match self {
-            Self::WithViews(_) => blocking(move || check_with_views(name, &paths)).await,
-            Self::WithoutViews { without, .. } => {
-                let without = without.clone();
-                Ok(blocking(move || check_without_views(name, &paths, without)).await?)
+        // One thread verifies all files, so that it reuses the memory of each for the next.
+        blocking(move || {
+            stamp(&copies)?;
+            let paths: Vec<PathBuf> = copies.into_iter().map(|(_, path)| path).collect();
+            match without {
+                None => check_with_views(name, &paths),
+                Some(without) => Ok(check_without_views(name, &paths, without)?),
             }
-        }
+        })
+        .await
     }
 
     /// Returns the current members, and the number of them that a backup needs.

@@ -10,27 +10,33 @@ use gorums_store::PeerList;
 use crate::settings::Flags;
 
 /// The global flags `--peers`, `--cluster`, `--tls` and `--timeout`. Add them to a program's
-/// arguments with `#[command(flatten)]`.
+/// arguments with `#[command(flatten)]`, and give its own flags other names.
 #[derive(Clone, Debug, Default, clap::Args)]
 // Without this, clap would take the comment above as the description of the program.
 #[command(about = None, long_about = None, next_help_heading = None)]
 pub struct ClusterArgs {
+    // clap shares the values of global arguments by id, so these ids must differ from a program's.
     /// Comma-separated ids and addresses of the members; needs --cluster [default: 1, 2 and 3 at the
     /// ports 4001 to 4003 of 127.0.0.1]
-    #[arg(long, global = true, value_name = "ID=HOST:PORT,...", value_parser = PeersParser)]
+    #[arg(id = "gorums-peers", long = "peers", global = true, value_name = "ID=HOST:PORT,...", value_parser = PeersParser)]
     peers: Vec<PeerList>,
 
     /// Name of this deployment; members refuse processes without this name [default without --peers:
     /// local]
-    #[arg(long, global = true, value_name = "NAME")]
+    #[arg(
+        id = "gorums-cluster",
+        long = "cluster",
+        global = true,
+        value_name = "NAME"
+    )]
     cluster: Option<String>,
 
     /// Use TLS with the certificates in this directory
-    #[arg(long, global = true, value_name = "DIR", hide = cfg!(not(feature = "tls")))]
+    #[arg(id = "gorums-tls", long = "tls", global = true, value_name = "DIR", hide = cfg!(not(feature = "tls")))]
     tls: Option<PathBuf>,
 
     /// Timeout of each call of a client or an operator, in milliseconds
-    #[arg(long, global = true, value_name = "MS", value_parser = clap::value_parser!(u64).range(1..))]
+    #[arg(id = "gorums-timeout", long = "timeout", global = true, value_name = "MS", value_parser = clap::value_parser!(u64).range(1..))]
     timeout: Option<u64>,
 }
 

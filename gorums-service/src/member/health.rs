@@ -168,13 +168,14 @@ mod tests {
                 assert!(is_ready.get());
             }
         };
+        let set_ready = |ready| {
+            is_ready.set(ready);
+            async {}
+        };
         tokio::select! {
-                   () = faults => {}
-                   never = monitor(&system, |ready| {
-        is_ready.set(ready);
-        async {}
-        }) => never,
-               }
+            () = faults => {}
+            never = monitor(&system, set_ready) => never,
+        }
     }
 
     #[tokio::test(start_paused = true)]

@@ -19,7 +19,7 @@ use crate::service::Parts;
 use crate::{Error, Settings};
 pub(crate) use file::{OpenFiles, create_private_directory};
 pub use options::MemberOptions;
-use snapshots::{Admission, Snapshots};
+use snapshots::Snapshots;
 
 /// A stage in the life of a member, for [`Service::announce`](crate::Service::announce).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -85,11 +85,7 @@ pub(crate) async fn start(
         store.start_alone();
     }
 
-    let admission = match &loaded.member {
-        Some(member) => Admission::WithViews(member.clone()),
-        None => Admission::WithoutViews(service.operators(&system)),
-    };
-    let snapshots = Snapshots::new(&system, &store, admission);
+    let snapshots = Snapshots::new(&store, loaded.operators, loaded.member.clone());
     let server = service.server(&system, snapshots.add_to(loaded.services));
 
     let running = store.serve(&system, server)?;

@@ -4,22 +4,22 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use std::time::Duration;
 
 use futures::FutureExt;
-use gorums_members::{Member, Operators};
+use gorums_members::Member;
 use gorums_runtime::server::Router;
 use gorums_runtime::tonic::Status;
-use gorums_runtime::{Context, ReplySink, System};
+use gorums_runtime::{Context, ReplySink};
 use gorums_store::Store;
 use gorums_store::snapshot::{self, Pause, Snapshot};
 use tokio::sync::{Semaphore, SetOnce};
 use tokio::task::spawn_blocking;
 use tokio::time::{Instant, sleep};
 
-use crate::BoxError;
 use crate::backup::BLOCK_BYTES;
 use crate::proto::backups_gorums::{BackupsReplica, BackupsReplicaServer};
 use crate::proto::{
     Chunk, PauseRequest, Paused, ProbeRequest, Probed, ReadRequest, ResumeRequest, Resumed,
 };
+use crate::{BoxError, OperatorCheck};
 
 /// With its header, a chunk fits the smallest message limit that `gorums-members` supports.
 const CHUNK_BYTES: usize = 8000;
@@ -32,19 +32,12 @@ const MAX_EXTRA_GROWTH_BYTES: u64 = 256 << 20;
 
 const CHECK_INTERVAL: Duration = Duration::from_millis(100);
 
-/// The way in which a member recognizes its operators.
-pub(crate) enum Admission {
-    /// The member's view decides.
-    WithViews(Member),
-    /// The members of the system decide.
-    WithoutViews(Operators),
-}
-
 /// A member's side of a backup.
 pub(crate) struct Snapshots {
-    system: System,
     store: Store,
-    admission: Admission,
+    operators: OperatorCheck,
+    /// `None` without views.
+    member: Option<Member>,
     /// Has one permit, which the call that owns the snapshot holds.
     vacancy: Semaphore,
     current: Mutex<Weak<Held>>,
@@ -60,11 +53,15 @@ struct Held {
 }
 
 impl Snapshots {
-    pub(crate) fn new(system: &System, store: &Store, admission: Admission) -> Arc<Self> {
+    pub(crate) fn new(
+        store: &Store,
+        operators: OperatorCheck,
+        member: Option<Member>,
+    ) -> Arc<Self> {
         Arc::new(Self {
-            system: system.clone(),
             store: store.clone(),
-            admission,
+            operators,
+            member,
             vacancy: Semaphore::new(1),
             current: Mutex::default(),
             is_stopping: SetOnce::new(),
@@ -84,24 +81,6 @@ impl Snapshots {
     /// Drops the snapshot, which would delay the member's stop.
     pub(crate) fn stop(&self) {
         let _ = self.is_stopping.set(());
-    }
-
-    fn authorize(&self, context: &Context) -> Result<(), Status> {
-        let operators = match &self.admission {
-            Admission::WithViews(member) => return member.authorize(context),
-            Admission::WithoutViews(operators) => operators,
-        };
-
-        let nodes = self.system.manager().nodes();
-        let members: Vec<_> = nodes.map(|node| (node.id(), node.address())).collect();
-        let members = members.iter().map(|(id, address)| (*id, address.as_str()));
-        if operators.admit(context, &self.system, members) {
-            return Ok(());
-        }
-        Err(Status::permission_denied(
-            "only an operator may copy the data; use an operator's credentials, such as the certificate \
-             of a current member",
-        ))
     }
 
     /// Takes a snapshot, and keeps it until it is idle or too costly.
@@ -140,7 +119,7 @@ impl Snapshots {
 
     /// Returns the snapshot with this `token`, if the caller is an operator.
     fn held(&self, context: &Context, token: u64) -> Result<Arc<Held>, Status> {
-        self.authorize(context)?;
+        self.operators.authorize(context)?;
 
         let current = lock(&self.current).upgrade();
         let held = current.filter(|held| held.token == token);
@@ -150,8 +129,8 @@ impl Snapshots {
 
 impl BackupsReplica for Snapshots {
     async fn probe(&self, ctx: &Context, _: ProbeRequest) -> Result<Probed, Status> {
-        self.authorize(ctx)?;
-        if let Admission::WithViews(member) = &self.admission
+        self.operators.authorize(ctx)?;
+        if let Some(member) = &self.member
             && member.unlisted().now_or_never().is_some()
         {
             return Err(Status::failed_precondition(
@@ -172,7 +151,7 @@ impl BackupsReplica for Snapshots {
         _: PauseRequest,
         replies: &ReplySink<Paused>,
     ) -> Result<(), Status> {
-        self.authorize(ctx)?;
+        self.operators.authorize(ctx)?;
         let _permit = self.vacancy.try_acquire().map_err(|_| {
             Status::aborted("another backup of this member is running; wait until it has ended")
         })?;

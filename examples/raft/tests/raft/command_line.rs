@@ -121,3 +121,40 @@ fn joining_process_replaces_a_failed_member() {
     let read = client("get k\n");
     assert_eq!(text(&read.stdout), "v\n", "{}", text(&read.stderr));
 }
+
+#[cfg(unix)]
+#[test]
+fn with_tls_only_the_certificate_of_a_server_changes_the_members()
+-> Result<(), Box<dyn std::error::Error>> {
+    use gorums_faults::processes::Process;
+    use harness::processes::Processes;
+
+    let dir = tempfile::tempdir()?;
+    let tls = dir.path().join("tls");
+    harness::certificates::write(&tls, 3)?;
+    let servers = Processes::new(RAFT, dir.path(), 3)?;
+    let peers = peer::argument(servers.peers());
+
+    let mut serve = std::process::Command::new(RAFT);
+    serve
+        .args(["serve", "--peers", &peers, "--cluster=test", "--tls=tls"])
+        .current_dir(&dir);
+    let mut running = Process::new(serve);
+    running.start()?;
+
+    let refused = servers.run(&["client", "--tls=tls"], "put k v\nmembers 1 2\n")?;
+    assert_eq!(
+        text(&refused.stdout).matches("done").count(),
+        1,
+        "{refused:?}"
+    );
+    assert!(
+        text(&refused.stderr).contains("only an operator"),
+        "{refused:?}"
+    );
+
+    std::fs::copy(tls.join("node-1.pem"), tls.join("client.pem"))?;
+    let changed = servers.run(&["client", "--tls=tls"], "members 1 2\n")?;
+    assert!(changed.status.success(), "{changed:?}");
+    Ok(())
+}
