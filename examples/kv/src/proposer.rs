@@ -41,7 +41,7 @@ pub(crate) struct Proposer {
 }
 
 impl Entry {
-    fn change(&mut self, value: Option<&[u8]>, operation: u64) {
+    fn change(&mut self, value: Option<&[u8]>, operation: Ballot) {
         self.value = value.map(<[u8]>::to_vec);
         self.version = self.version.saturating_add(1);
         self.operations.push(operation);
@@ -105,7 +105,7 @@ impl Proposer {
         condition: impl Fn(&Value) -> bool,
     ) -> Result<bool, Error> {
         check_size(key, new).map_err(Error::NotApplied)?;
-        let operation = self.id.wrapping_add(self.next_round());
+        let operation = self.next_ballot().unwrap_or_default();
         // The lowest version at which this operation has proposed its change.
         let mut sent_version: Option<u64> = None;
 
@@ -162,12 +162,8 @@ impl Proposer {
         highest
     }
 
-    fn next_round(&self) -> u64 {
-        self.round.fetch_add(1, Ordering::Relaxed) + 1
-    }
-
     fn next_ballot(&self) -> Option<Ballot> {
-        let round = self.next_round();
+        let round = self.round.fetch_add(1, Ordering::Relaxed) + 1;
         let proposer = self.id;
         Some(Ballot { round, proposer })
     }

@@ -55,9 +55,6 @@ pub enum ClientError {
     /// effect. The next command opens a new session.
     #[error("the client's session has expired; the command may or may not have taken effect")]
     SessionExpired,
-    /// A server has refused the client's credentials. An earlier attempt may still take effect.
-    #[error(transparent)]
-    Denied(NodeError),
     /// Another membership change is in progress.
     #[error("another membership change is in progress; try again later")]
     ChangeUnderWay,
@@ -228,9 +225,6 @@ impl Client {
                 // The request exceeds the client's own limit, so no retry can send it.
                 Err(error) if error.code() == Code::OutOfRange && !error.may_be_handled() => {
                     return Ok(Outcome::Refusal(Refusal::Malformed.into()));
-                }
-                Err(error) if error.code() == Code::PermissionDenied => {
-                    return Err(ClientError::Denied(error));
                 }
                 Err(error) => last = Some(error),
             }

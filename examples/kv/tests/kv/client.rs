@@ -212,3 +212,17 @@ async fn racing_writers_learn_their_outcomes() -> Result<(), Failure> {
     assert_eq!(clients[0].get(b"k").await?, Some(vec![60]));
     Ok(())
 }
+
+#[tokio::test(start_paused = true)]
+async fn clients_with_adjacent_ids_tell_their_operations_apart() -> Result<(), Failure> {
+    let cluster = cluster().await?;
+
+    for id in 1..=5_u8 {
+        let client = Client::with_id(builder(&cluster).connect().await?, id.into());
+        for step in 0..2 {
+            client.put(b"k", &[id, step]).await?;
+            assert_eq!(client.get(b"k").await?, Some(vec![id, step]));
+        }
+    }
+    Ok(())
+}
