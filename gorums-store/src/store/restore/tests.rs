@@ -5,7 +5,7 @@ use tempfile::TempDir;
 
 use super::*;
 use crate::store::label::Runs;
-use crate::{Batch, Disk, Owner, Peer, Store};
+use crate::{Batch, BoxError, Disk, Owner, Peer, Store};
 
 fn owner(member: u32) -> Owner {
     Owner {
