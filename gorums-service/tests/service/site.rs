@@ -76,11 +76,14 @@ pub(crate) async fn raise_with(
         .unwrap_or_default())
 }
 
+/// The signal that stops a member, and its task.
+type Running = (oneshot::Sender<()>, JoinHandle<Result<(), Error>>);
+
 /// The members of one service, on Unix sockets.
 pub(crate) struct Site {
     pub(crate) service: Service,
     pub(crate) settings: Settings,
-    running: BTreeMap<u32, (oneshot::Sender<()>, JoinHandle<Result<(), Error>>)>,
+    running: BTreeMap<u32, Running>,
     root: TempDir,
 }
 
