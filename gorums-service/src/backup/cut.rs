@@ -1,13 +1,12 @@
 //! Takes snapshots of several members at one moment.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 use futures::StreamExt;
 use futures::future::try_join_all;
 use gorums_runtime::calls::Responses;
 use gorums_runtime::{Configuration, NodeId};
-use tokio::time::{Instant, timeout_at};
+use tokio::time::timeout;
 
 use super::BackupError;
 use crate::BoxError;
@@ -22,7 +21,7 @@ const MAX_PAUSE_WAIT: Duration = Duration::from_millis(500);
 pub(super) async fn probe(
     members: &Configuration,
     needed: usize,
-) -> Result<Configuration, BackupError> {
+) -> Result<Vec<Member>, BackupError> {
     let all = BackupsConfiguration::new(members.clone());
     let mut responses = all.probe(ProbeRequest {}).cancel_rest().responses();
 
@@ -40,56 +39,71 @@ pub(super) async fn probe(
             }
         }
     }
-    Ok(only(members, |id| answering.contains(&id)))
+
+    answering.sort_unstable();
+    Ok(answering
+        .into_iter()
+        .map(|id| Member::of(members, id))
+        .collect())
 }
 
-/// Returns the `members` that `keep` selects. It must select one.
-pub(super) fn only(members: &Configuration, keep: impl Fn(NodeId) -> bool) -> Configuration {
-    let others = members.node_ids().filter(|id| !keep(*id));
-    members.without(others).expect("a member remains")
+/// One member. Only a configuration has the calls whose replies are streams.
+pub(super) struct Member {
+    pub(super) id: NodeId,
+    pub(super) handle: BackupsConfiguration,
 }
 
-/// The snapshots of members whose pauses have overlapped.
-pub(super) struct Cut {
-    pub(super) members: Configuration,
-    pub(super) snapshots: BTreeMap<NodeId, Paused>,
-    /// The members keep their snapshots until this call is dropped. It yields the error of a member
-    /// that drops its snapshot earlier.
+impl Member {
+    fn of(members: &Configuration, id: NodeId) -> Self {
+        let others = members.node_ids().filter(|other| *other != id);
+        let alone = members.without(others).expect("the member remains");
+        let handle = BackupsConfiguration::new(alone);
+        Self { id, handle }
+    }
+}
+
+/// The snapshot of a member, which keeps it until this is dropped.
+pub(super) struct Snapshot {
+    pub(super) member: Member,
+    pub(super) paused: Paused,
+    /// Yields the reason if the member drops the snapshot earlier.
     pub(super) call: Responses<methods::Pause>,
 }
 
-impl Cut {
-    /// Pauses all `members`, and then resumes them. A failure drops the call, and so resumes them too.
-    pub(super) async fn take(members: &Configuration) -> Result<Self, BoxError> {
-        let all = BackupsConfiguration::new(members.clone());
-        let mut call = all
-            .pause(PauseRequest {})
-            .with_timeout(Duration::MAX)
-            .responses();
+/// Returns snapshots of all `members` whose pauses have overlapped. A failure drops the snapshots,
+/// and so resumes the members too.
+pub(super) async fn take(members: Vec<Member>) -> Result<Vec<Snapshot>, BoxError> {
+    let snapshots = try_join_all(members.into_iter().map(pause)).await?;
 
-        let deadline = Instant::now() + MAX_PAUSE_WAIT;
-        let mut snapshots = BTreeMap::new();
-        while let Some(waiting) = members.node_ids().find(|id| !snapshots.contains_key(id)) {
-            let Ok(Some((id, paused))) = timeout_at(deadline, call.next()).await else {
-                return Err(
-                    format!("member {waiting} has not paused within {MAX_PAUSE_WAIT:?}").into(),
-                );
-            };
-            snapshots.entry(id).or_insert(paused?);
-        }
+    // All members have paused before the first resumes. So if each was still paused, there was a
+    // moment at which all were.
+    try_join_all(snapshots.iter().map(resume)).await?;
+    Ok(snapshots)
+}
 
-        // All members have paused before the first resumes. So if each was still paused, there was a
-        // moment at which all were.
-        let resumptions = all.nodes().map(|member| {
-            let token = snapshots[&member.id()].token;
-            member.resume(ResumeRequest { token }).into_future()
-        });
-        try_join_all(resumptions).await?;
+async fn pause(member: Member) -> Result<Snapshot, BoxError> {
+    let call = member
+        .handle
+        .pause(PauseRequest {})
+        .with_timeout(Duration::MAX);
+    let mut call = call.responses();
 
-        Ok(Self {
-            members: members.clone(),
-            snapshots,
-            call,
-        })
+    let Ok(Some((_, paused))) = timeout(MAX_PAUSE_WAIT, call.next()).await else {
+        let id = member.id;
+        return Err(format!("member {id} has not paused within {MAX_PAUSE_WAIT:?}").into());
+    };
+    Ok(Snapshot {
+        member,
+        paused: paused?,
+        call,
+    })
+}
+
+fn resume(snapshot: &Snapshot) -> impl Future<Output = Result<(), BoxError>> + use<> {
+    let node = snapshot.member.handle.node(snapshot.member.id);
+    let token = snapshot.paused.token;
+    async move {
+        node?.resume(ResumeRequest { token }).await?;
+        Ok(())
     }
 }

@@ -3,7 +3,7 @@
 use std::fs::File;
 use std::future::pending;
 use std::io::{self, Seek, SeekFrom, Write};
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
@@ -16,7 +16,7 @@ use gorums_runtime::errors::NodeError;
 use gorums_runtime::tonic::Code;
 use tokio::time::timeout;
 
-use super::cut::{self, Cut};
+use super::cut::Snapshot;
 use super::target::Target;
 use super::{BLOCK_BYTES, BackupError, Report, blocking};
 use crate::proto::backups_gorums::{BackupsConfiguration, methods};
@@ -28,18 +28,12 @@ const MAX_PENDING_BLOCKS: usize = 2;
 /// Copies all snapshots at once, because a member drops one that is not being read. Returns the
 /// members and their files.
 pub(super) async fn all(
-    cut: Cut,
+    snapshots: Vec<Snapshot>,
     target: &mut Target,
     step_timeout: Duration,
     report: Report<'_>,
 ) -> Result<Vec<(NodeId, PathBuf)>, BackupError> {
-    let Cut {
-        members,
-        snapshots,
-        mut call,
-    } = cut;
-
-    let sizes = snapshots.values().map(|snapshot| snapshot.bytes);
+    let sizes = snapshots.iter().map(|snapshot| snapshot.paused.bytes);
     let total_bytes = sizes.fold(0, u64::saturating_add);
     let copied_bytes = AtomicU64::new(0);
     let count = |bytes| {
@@ -51,28 +45,43 @@ pub(super) async fn all(
 
     let mut copies = Vec::new();
     let mut downloads = Vec::new();
-    for (&id, &snapshot) in &snapshots {
-        let (path, file) = target.create_file(id)?;
-        let member = BackupsConfiguration::new(cut::only(&members, |other| other == id));
-        copies.push((id, path.clone()));
-        downloads.push(one(member, snapshot, path, file, &count));
+    for snapshot in snapshots {
+        let (path, file) = target.create_file(snapshot.member.id)?;
+        copies.push((snapshot.member.id, path.clone()));
+        downloads.push(one(snapshot, path, file, step_timeout, &count));
     }
 
-    let downloaded = tokio::select! {
+    try_join_all(downloads).await?;
+    Ok(copies)
+}
+
+/// Copies `snapshot` to `file`, and then frees its member, which need not wait for slower ones.
+async fn one(
+    snapshot: Snapshot,
+    path: PathBuf,
+    file: File,
+    step_timeout: Duration,
+    count: &(impl Fn(u64) + Sync),
+) -> Result<(), BackupError> {
+    let Snapshot {
+        member,
+        paused,
+        mut call,
+    } = snapshot;
+    let copied = tokio::select! {
         biased;
-        downloaded = try_join_all(downloads) => downloaded,
+        copied = copy_blocks(&member.handle, paused, file, count) => copied,
         error = end_of_snapshot(&mut call) => Err(Interrupted::Member(error)),
     };
 
-    match downloaded {
-        Ok(_) => Ok(copies),
-        Err(Interrupted::Target(error)) => Err(error),
+    match copied {
+        Ok(()) => Ok(()),
+        Err(Interrupted::Target(error)) => Err(BackupError::target(&path, error)),
         Err(Interrupted::Member(mut error)) => {
             // The reason for a dropped snapshot is on its way.
             if error.code() == Code::NotFound {
-                error = timeout(step_timeout, end_of_snapshot(&mut call))
-                    .await
-                    .unwrap_or(error);
+                let reason = timeout(step_timeout, end_of_snapshot(&mut call)).await;
+                error = reason.unwrap_or(error);
             }
             Err(BackupError::Download(error.into()))
         }
@@ -82,10 +91,10 @@ pub(super) async fn all(
 /// The reason why a download has stopped.
 enum Interrupted {
     Member(NodeError),
-    Target(BackupError),
+    Target(io::Error),
 }
 
-/// Waits until a member drops its snapshot, and returns the reason.
+/// Waits until the member drops its snapshot, and returns the reason.
 async fn end_of_snapshot(call: &mut Responses<methods::Pause>) -> NodeError {
     while let Some((_, response)) = call.next().await {
         if let Err(error) = response {
@@ -96,29 +105,28 @@ async fn end_of_snapshot(call: &mut Responses<methods::Pause>) -> NodeError {
 }
 
 /// Copies the `snapshot` of one `member` to `file`, and passes the size of each block to `count`.
-async fn one(
-    member: BackupsConfiguration,
+async fn copy_blocks(
+    member: &BackupsConfiguration,
     snapshot: Paused,
-    path: PathBuf,
     file: File,
     count: &(impl Fn(u64) + Sync),
 ) -> Result<(), Interrupted> {
     let file = Arc::new(file);
     let offsets = (0..snapshot.bytes).step_by(BLOCK_BYTES);
-    let reads = stream::iter(offsets).map(|offset| read_block(&member, snapshot.token, offset));
+    let reads = stream::iter(offsets).map(|offset| read_block(member, snapshot.token, offset));
     let mut blocks = reads.buffered(MAX_PENDING_BLOCKS);
 
     while let Some(block) = blocks.next().await {
         let (offset, data) = block.map_err(Interrupted::Member)?;
         let file = Arc::clone(&file);
         let written = blocking(move || write_at(&file, offset, &data)).await;
-        written.map_err(|error| unwritable(&path, error))?;
+        written.map_err(Interrupted::Target)?;
 
         count((snapshot.bytes - offset).min(BLOCK_BYTES as u64));
     }
 
     let resized = blocking(move || file.set_len(snapshot.bytes)).await;
-    resized.map_err(|error| unwritable(&path, error))
+    resized.map_err(Interrupted::Target)
 }
 
 /// Returns `offset` and the block there, without the zeros at its end.
@@ -143,8 +151,4 @@ async fn read_block(
 fn write_at(mut file: &File, offset: u64, data: &[u8]) -> io::Result<()> {
     file.seek(SeekFrom::Start(offset))?;
     file.write_all(data)
-}
-
-fn unwritable(path: &Path, error: io::Error) -> Interrupted {
-    Interrupted::Target(BackupError::target(path, error))
 }

@@ -19,7 +19,6 @@ use tokio::task::spawn_blocking;
 use tokio::time::sleep;
 
 use crate::{BoxError, Service, Settings, WithViews, WithoutViews};
-use cut::Cut;
 pub use error::BackupError;
 use target::Target;
 
@@ -194,9 +193,9 @@ impl Source {
     ) -> Result<(), Failure> {
         let (members, needed) = self.members().await.map_err(BackupError::Unavailable)?;
         let answering = cut::probe(&members, needed).await?;
-        let cut = Cut::take(&answering).await.map_err(Failure::Transient)?;
+        let snapshots = cut::take(answering).await.map_err(Failure::Transient)?;
 
-        let copies = download::all(cut, target, settings.step_timeout(), report).await?;
+        let copies = download::all(snapshots, target, settings.step_timeout(), report).await?;
         let without = match self {
             Self::WithViews(_) => None,
             Self::WithoutViews { without, .. } => Some(without.clone()),

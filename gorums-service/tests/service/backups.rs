@@ -166,11 +166,7 @@ async fn snapshots_of_an_expired_pause_are_discarded() -> Outcome {
 #[tokio::test(flavor = "multi_thread")]
 async fn member_that_never_pauses_fails_the_backup() -> Outcome {
     let Held { site, backup, .. } = hold_backup_at("Pause", PATIENT).await?;
-    assert_failed(
-        &site,
-        backup.await?,
-        "in 5 attempts: member 1 has not paused",
-    );
+    assert_failed(&site, backup.await?, "has not paused within 500ms");
     Ok(())
 }
 
@@ -228,6 +224,53 @@ async fn member_that_stops_drops_its_snapshot() -> Outcome {
     site.stop(2).await?;
     assert_failed(&site, backup.await?, "shutting down");
     site.start(&[2], "state").await
+}
+
+/// Reports the end of each call of `Pause`.
+struct ReportEnd(Arc<Notify>);
+
+impl ServerInterceptor for ReportEnd {
+    fn admit_client(&self, _: &Context) -> Result<(), Status> {
+        Ok(())
+    }
+
+    async fn intercept(&self, call: ServerCall, next: Next<'_>) -> Result<AnyMessage, Status> {
+        let is_pause = call.name() == "service.Backups/Pause";
+        let outcome = next.run(call).await;
+        if is_pause {
+            self.0.notify_one();
+        }
+        outcome
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn member_is_free_once_its_own_download_is_complete() -> Outcome {
+    let mut site = Site::found(service()).await?;
+    site.stop_all().await?;
+
+    let ended = Arc::new(Notify::new());
+    let reported = Arc::clone(&ended);
+    site.service =
+        service().server(move |server| server.intercept(ReportEnd(Arc::clone(&reported))));
+    site.start(&[1], "state").await?;
+
+    let barrier = Arc::new(Barrier::default());
+    *barrier.method.lock().unwrap() = "Read";
+    let shared = Arc::clone(&barrier);
+    site.service = service().server(move |server| server.intercept(Hold(Arc::clone(&shared))));
+    site.start(&[2], "state").await?;
+    raise(&site.client().await?, 1).await?;
+
+    let service = service();
+    let backup = service.backup(&site.settings, site.path("backup"));
+    let release = async {
+        ended.notified().await;
+        barrier.open();
+    };
+    let (backup, ()) = tokio::join!(backup, release);
+    assert_eq!(backup?.files.len(), 2);
+    Ok(())
 }
 
 #[tokio::test(flavor = "multi_thread")]
