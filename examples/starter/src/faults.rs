@@ -63,7 +63,7 @@ fn nothing_is_lost(history: &History<Operation, Seen>) -> Result<(), String> {
 
 #[test]
 fn no_state_is_lost_under_faults() {
-    Simulation::seeds(0..12, |_| {
+    Simulation::seeds(0..20, |_| {
         let clients = Clients::new(4, Client::new).invariant(nothing_is_lost);
 
         // Three founders, and a spare member that an operator adds.

@@ -225,7 +225,7 @@ fn simulation(seed: u64, protocol: Protocol, totals: &Arc<Totals>) -> Simulation
 
     let mut simulation = Simulation::new(REPLICAS, member, clients);
     // The other seeds test `init` under faults, where it rarely succeeds before the end of the run.
-    if !seed.is_multiple_of(10) {
+    if !seed.is_multiple_of(5) {
         simulation = simulation.before_faults(move |manager| async move {
             let acceptors = proposer::connect(manager);
             while protocol
