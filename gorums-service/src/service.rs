@@ -184,7 +184,7 @@ impl<M> Service<M> {
     }
 
     /// Sets the callers that may make a backup, and change the view. A protocol without views changes
-    /// its members itself, so it must check them with [`Start::operators`].
+    /// its members itself, so it must check those requests with [`Start::operators`].
     ///
     /// By default, these are the callers with a member's certificate. Without TLS, a member cannot
     /// tell an operator from a client, so they are all callers that its interceptors admit.

@@ -46,8 +46,8 @@ struct Site {
     members: Processes,
 }
 
-/// Checks that ten backups fail no write, and that each restores to a state that the cluster had
-/// during its command.
+/// Makes ten backups beside the writers, and checks that no write fails. Each restored backup must
+/// equal the cluster's state at some moment of its command.
 ///
 /// # Errors
 ///

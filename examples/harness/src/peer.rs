@@ -12,14 +12,6 @@ pub fn argument(peers: &[Peer]) -> String {
     peers.join(",")
 }
 
-/// Formats the peers' ids in ascending order: `1,2`.
-pub fn ids(peers: &[Peer]) -> String {
-    let mut ids: Vec<u32> = peers.iter().map(|peer| peer.id).collect();
-    ids.sort_unstable();
-    let ids: Vec<String> = ids.iter().map(u32::to_string).collect();
-    ids.join(",")
-}
-
 /// Returns a manager builder with the peers of `cluster` as its nodes.
 pub fn manager(peers: &[Peer], cluster: &str) -> ManagerBuilder {
     let nodes = peers.iter().map(|peer| (peer.id, &*peer.address));

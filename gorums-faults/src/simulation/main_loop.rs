@@ -51,8 +51,8 @@ pub(super) fn run<'a>(
 
     let mut world = World::new(plan, setup, trace)?;
     let clock = Clock::new(plan.settings.max_offset / 2, 0.0);
-    let has_founders = !setup.before_faults.is_empty();
-    if has_founders {
+    let starts_replicas_first = !setup.before_faults.is_empty();
+    if starts_replicas_first {
         world.start_all()?;
         interlude::before_faults(&mut world, clock, &watchdog)?;
     }
@@ -97,7 +97,7 @@ pub(super) fn run<'a>(
         clients,
         operators,
     };
-    let started = if has_founders {
+    let started = if starts_replicas_first {
         Ok(())
     } else {
         world.start_all()

@@ -79,7 +79,7 @@ impl TypedValueParser for PeersParser {
             if takes_value && list.trim_end().ends_with(',') {
                 return Err(
                     "the list ends in a comma, so its next entry could pass for this \
-                            command's value; remove the comma, or the space after it"
+                     command's value; remove the comma, or the space after it"
                         .to_owned(),
                 );
             }

@@ -81,7 +81,7 @@ impl gorums_faults::Client for User {
         }
     }
 
-    /// Repeats an operation that claims to have had no effect, so that the model checks that claim.
+    /// Retries once after `NotApplied`. If that error were wrong, the model would see two writes.
     async fn perform(&mut self, operation: &Self::Operation) -> Option<Self::Outcome> {
         match self.try_once(operation).await {
             Err(Error::NotApplied(_)) => self.try_once(operation).await.ok(),
