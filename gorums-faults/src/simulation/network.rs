@@ -2,10 +2,10 @@
 //!
 //! Unlike `gorums_runtime::testing::Link`, it has no tasks or timers, because its hosts do not
 //! share a runtime or a clock. The simulator moves the data between steps, and so sees each
-//! message. HTTP/2 flow control bounds the buffers.
+//! message.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
-use std::task::Waker;
+use std::task::{Poll, Waker};
 use std::time::Duration;
 use std::{io, mem};
 
@@ -19,6 +19,10 @@ use crate::trace::{Event, Scanned, Tap, Trace};
 /// Time always passes between a send and its arrival, so an endless exchange of messages cannot
 /// stop the clock.
 pub(super) const MIN_LATENCY: Duration = Duration::from_millis(1);
+
+/// The unread bytes from which a write waits, as for the buffers of two sockets. Nothing else
+/// bounds the replies on a direct stream.
+const MAX_UNREAD_BYTES: usize = 8 * 1024 * 1024;
 
 /// A sender and a receiver.
 pub(super) type Route = (Host, Host);
@@ -44,18 +48,24 @@ pub(super) struct End {
     /// The data written during the current step.
     unsent: Vec<u8>,
     in_flight: VecDeque<Segment>,
+    /// The bytes that this end has written, and that its peer has not read.
+    unread_bytes: usize,
     tap: Tap,
     is_shut_down: bool,
     pub(super) received: VecDeque<u8>,
     pub(super) received_fin: bool,
     pub(super) is_reset: bool,
     pub(super) reader: Option<Waker>,
+    pub(super) writer: Option<Waker>,
 }
 
 impl End {
     fn wake(&mut self) {
-        if let Some(reader) = self.reader.take() {
-            reader.wake();
+        for task in [self.reader.take(), self.writer.take()]
+            .into_iter()
+            .flatten()
+        {
+            task.wake();
         }
     }
 }
@@ -189,26 +199,48 @@ impl Network {
                 route,
                 unsent: Vec::new(),
                 in_flight: VecDeque::new(),
+                unread_bytes: 0,
                 tap: Tap::new(id.is_dialer()),
                 is_shut_down: false,
                 received: VecDeque::new(),
                 received_fin: false,
                 is_reset: false,
                 reader: None,
+                writer: None,
             });
         }
         Ok(id)
     }
 
-    pub(super) fn write(&mut self, id: EndId, bytes: &[u8]) -> io::Result<()> {
+    /// Takes all of `bytes`, or else wakes `writer` when the peer has read.
+    pub(super) fn poll_write(
+        &mut self,
+        id: EndId,
+        bytes: &[u8],
+        writer: &Waker,
+    ) -> Poll<io::Result<usize>> {
         let end = &mut self.ends[id.0];
         if end.is_reset || end.is_shut_down {
-            return Err(io::ErrorKind::BrokenPipe.into());
+            return Poll::Ready(Err(io::ErrorKind::BrokenPipe.into()));
+        }
+        if end.unread_bytes >= MAX_UNREAD_BYTES {
+            end.writer = Some(writer.clone());
+            return Poll::Pending;
         }
 
         end.unsent.extend_from_slice(bytes);
+        end.unread_bytes += bytes.len();
         self.written.push(id);
-        Ok(())
+        Poll::Ready(Ok(bytes.len()))
+    }
+
+    /// Records that `id` has read this many `bytes`.
+    pub(super) fn record_read(&mut self, id: EndId, bytes: usize) {
+        let peer = self.end(id.peer());
+        peer.unread_bytes -= bytes;
+        if let Some(writer) = peer.writer.take() {
+            writer.wake();
+        }
     }
 
     pub(super) fn shut_down(&mut self, id: EndId) {
@@ -469,3 +501,6 @@ pub(super) fn routes(senders: &[Host], receivers: &[Host]) -> impl Iterator<Item
 pub(super) fn whole_millis(duration: Duration) -> Duration {
     Duration::from_millis(duration.as_millis() as u64)
 }
+
+#[cfg(test)]
+mod tests;

@@ -101,6 +101,7 @@ impl AsyncRead for Socket {
         let len = end.received.len().min(buf.remaining());
         buf.put_slice(&end.received.make_contiguous()[..len]);
         end.received.drain(..len);
+        network.record_read(self.id, len);
         Poll::Ready(Ok(()))
     }
 }
@@ -108,10 +109,10 @@ impl AsyncRead for Socket {
 impl AsyncWrite for Socket {
     fn poll_write(
         self: Pin<&mut Self>,
-        _: &mut Context<'_>,
+        cx: &mut Context<'_>,
         buf: &[u8],
     ) -> Poll<io::Result<usize>> {
-        Poll::Ready(lock(&self.network).write(self.id, buf).map(|()| buf.len()))
+        lock(&self.network).poll_write(self.id, buf, cx.waker())
     }
 
     fn poll_flush(self: Pin<&mut Self>, _: &mut Context<'_>) -> Poll<io::Result<()>> {
@@ -129,9 +130,10 @@ impl Drop for Socket {
         let mut network = lock(&self.network);
         network.shut_down(self.id);
 
-        // The waker would keep the memory of its runtime alive.
-        let reader = network.end(self.id).reader.take();
+        // A waker would keep the memory of its runtime alive.
+        let end = network.end(self.id);
+        let wakers = [end.reader.take(), end.writer.take()];
         drop(network);
-        drop(reader);
+        drop(wakers);
     }
 }

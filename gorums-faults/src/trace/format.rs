@@ -20,6 +20,9 @@ const MAX_NESTING: u32 = 8;
 /// Set in the number of a call from a server to its client.
 const REVERSE_CALL: u64 = 1 << 63;
 
+/// More than the size of a keepalive, so that larger messages are not decoded twice.
+const MAX_KEEPALIVE_BYTES: usize = 64;
+
 /// A message of the node stream protocol.
 #[derive(prost::Message)]
 #[prost(prost_path = "prost")]
@@ -51,6 +54,12 @@ impl Envelope {
     fn is_end(&self) -> bool {
         self.has_key("gorums-end")
     }
+}
+
+/// Returns whether `bytes` are the keepalive of a node stream.
+pub(super) fn is_keepalive(bytes: &[u8]) -> bool {
+    bytes.len() <= MAX_KEEPALIVE_BYTES
+        && Envelope::decode(bytes).is_ok_and(|envelope| envelope.has_key("gorums-keep-alive"))
 }
 
 #[derive(prost::Message)]
