@@ -40,8 +40,8 @@ use crate::server::handler::{Context, ServerShared};
 use crate::server::limits::AddressQuotas;
 use crate::server::limits::{ChunkedBody, QuotaGuard, RejectDelay, StreamLimits};
 use crate::server::peer::{
-    CallbackNode, Clients, ConnectedClient, Hop, Identity, Member, Peer, Process, Registration,
-    address,
+    CallbackNode, Clients, ConnectedClient, Hop, Identity, Member, MetadataCache, Peer, Process,
+    Registration, address,
 };
 use crate::util::{Purpose, Reservation, debug_fields, delayable};
 use crate::wire::{
@@ -176,6 +176,7 @@ impl NodeStreams {
         let queue = Arc::new(Queue::for_replies(capacity, &admitted.quota.unread));
 
         let (mut peer, ()) = Peer::of(Request::from_parts(headers, head.extensions, ()));
+        peer.merged = MetadataCache::new(&self.shared.quotas.memory);
         if requested.support >= Support::Receipts {
             let direction = if is_reverse { FROM_SERVER } else { 0 };
             peer.receipts = Some(Receipts::new(direction, &queue));

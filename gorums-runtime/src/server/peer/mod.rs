@@ -16,7 +16,7 @@ pub(crate) use fence::{FencedServices, refuse_unguarded};
 pub use gate::Gate;
 pub(crate) use hop::Hop;
 pub(crate) use id_registry::{Process, Registration};
-pub(crate) use metadata::MergedMetadata;
+pub(crate) use metadata::{MergedMetadata, MetadataCache};
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -31,7 +31,6 @@ use tonic::transport::server::TcpConnectInfo;
 use tonic::transport::server::TlsConnectInfo;
 
 use self::auth::Claim;
-use self::metadata::MetadataCache;
 use crate::client::node::Node;
 #[cfg(feature = "_tls-any")]
 use crate::net::tls::{PeerCertificate, PeerCertificates};
@@ -52,7 +51,7 @@ pub(crate) enum CallbackNode {
 #[derive(Debug)]
 pub(crate) struct Peer {
     pub(super) metadata: MetadataMap,
-    merged: MetadataCache,
+    pub(crate) merged: MetadataCache,
     pub(super) extensions: Extensions,
     /// The client's id, if it was a member of the server's system when the request arrived.
     pub(super) member: Option<NodeId>,
