@@ -29,7 +29,7 @@ jobs:
         steps:
           - format lints features deny macos windows docs packages
           - tests aws_lc libraries
-          - proxies end_to_end direct go
+          - proxies end_to_end http2 go
           - examples
           - others
           - simulation starter

@@ -30,11 +30,6 @@ use crate::{metrics, tcp, tls, usage};
 /// The maximum number of concurrent handlers per client.
 const MAX_HANDLERS: usize = 100_000;
 
-/// The HTTP/2 connection window of a slow server, from which h2 derives its limit on buffered small
-/// frames. The hand-written client sends two frames per call, and exceeds the default limit when
-/// `memory` starts thousands of calls.
-const SLOW_SERVER_WINDOW: u32 = 64 << 20;
-
 /// Echoes after a delay.
 #[derive(Clone, Copy)]
 struct Echo {
@@ -163,9 +158,6 @@ async fn start(args: &Server, serving: &mut JoinSet<Result<(), Error>>) -> Resul
     let mut server = GrpcServer::new(router);
     if let Some(path) = &args.tls {
         server = server.tls(tls::load(path)?)?;
-    }
-    if !delay.is_zero() {
-        server = server.configure(|it| it.initial_connection_window_size(SLOW_SERVER_WINDOW));
     }
     let server = server.bind(&args.addr).await?;
     let (listener, tcp) = listen(&args.tcp_addr).await?;

@@ -56,9 +56,9 @@ pub async fn settle() {
     tokio::time::sleep(MS).await;
 }
 
-/// Returns whether `.ci/direct` has made direct streams the default.
+/// Returns whether managers offer direct streams. `.ci/http2` switches that off.
 pub fn has_direct_streams() -> bool {
-    std::env::var_os("GORUMS_TEST_DIRECT_STREAMS").is_some()
+    std::env::var_os("GORUMS_TEST_HTTP2").is_none()
 }
 
 /// Runs a test over node streams, and then over plain gRPC.

@@ -85,7 +85,8 @@ impl Network {
         self.serve_with(number, Server::new(services).window_size(1024 * 1024));
     }
 
-    fn serve_with(&self, number: u8, server: Server) {
+    /// Starts replica `number` as `server`.
+    pub fn serve_with(&self, number: u8, server: Server) {
         self.start(number, |incoming| {
             server.serve_connections(incoming, pending())
         });

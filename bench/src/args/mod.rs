@@ -642,8 +642,8 @@ pub(crate) struct Compare {
 pub(crate) enum System {
     /// gorums-rs over node streams
     Streams,
-    /// gorums-rs over node streams without HTTP/2
-    Direct,
+    /// gorums-rs over node streams that stay on HTTP/2
+    Http2,
     /// gorums-rs over plain gRPC
     Grpc,
     /// A hand-written tonic client: `FuturesUnordered` over unary calls
@@ -674,7 +674,7 @@ impl System {
     pub(crate) fn name(self) -> &'static str {
         match self {
             Self::Streams => "node streams",
-            Self::Direct => "direct streams",
+            Self::Http2 => "node streams over HTTP/2",
             Self::Grpc => "plain gRPC",
             Self::Tonic => "tonic by hand",
             Self::Bare => "bare",

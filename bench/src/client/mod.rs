@@ -38,7 +38,7 @@ impl Client {
         setup: &Setup,
     ) -> Result<Self, Error> {
         match system {
-            System::Streams | System::Direct | System::Grpc => {
+            System::Streams | System::Http2 | System::Grpc => {
                 let ours = Ours::connect(system, servers, quorum, setup).await?;
                 Ok(Self::Ours(Box::new(ours)))
             }
@@ -98,7 +98,7 @@ impl Client {
             (System::Tarpc | System::TarpcSpawned, _) if !cfg!(feature = "tarpc") => {
                 Err(Error::NoTarpc)
             }
-            (System::Streams | System::Direct | System::Grpc, _) | (_, Call::Quorum) => Ok(()),
+            (System::Streams | System::Http2 | System::Grpc, _) | (_, Call::Quorum) => Ok(()),
             (System::Tonic | System::Tarpc | System::TarpcSpawned, _) if call.is_job() => Ok(()),
             _ => Err(Error::NoSuchCall {
                 system: system.name(),

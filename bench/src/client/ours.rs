@@ -97,8 +97,8 @@ impl Ours {
             .addresses(servers.grpc.clone())
             .transport(transport)
             .max_message_size(usize::MAX);
-        if system == System::Direct {
-            manager = manager.direct_streams();
+        if system == System::Http2 {
+            manager = manager.without_direct_streams();
         }
         if let Some(timeout) = setup.timeout() {
             manager = manager.default_timeout(timeout);

@@ -133,7 +133,7 @@ fn percentiles(measured: &Measured) -> Vec<(f64, f64)> {
 /// Returns a system's color, from a palette that suits red-green color blindness.
 fn color(system: System) -> RGBColor {
     match system {
-        System::Streams | System::Direct => RGBColor(0, 114, 178),
+        System::Streams | System::Http2 => RGBColor(0, 114, 178),
         System::Grpc => RGBColor(86, 180, 233),
         System::Tonic => RGBColor(230, 159, 0),
         System::Bare => RGBColor(204, 121, 167),

@@ -1,4 +1,4 @@
-//! Measures the three tables of calls per second in `docs/benchmarks.md`.
+//! Measures the two tables of calls per second in `docs/benchmarks.md`.
 
 mod go;
 mod row;
@@ -45,10 +45,6 @@ pub(crate) fn run(args: &Throughput) -> Result<(), Error> {
     progress.end();
 
     println!("{}", table::format("Payload, callers", &plain_rows));
-    println!("{}", table::format("Call, callers", &job_rows));
-    print!(
-        "{}",
-        table::format_direct(plain_rows.iter().chain(&job_rows))
-    );
+    print!("{}", table::format("Call, callers", &job_rows));
     Ok(())
 }

@@ -1,5 +1,6 @@
 //! The systems that one row of a table compares.
 
+use std::iter;
 use std::path::Path;
 
 use super::go;
@@ -9,10 +10,6 @@ use crate::args::throughput::Throughput;
 use crate::args::{Call, System, name};
 use crate::error::Error;
 use crate::progress::Progress;
-
-/// The names of the baselines that direct streams are compared with too.
-pub(super) const TARPC: &str = "tarpc";
-pub(super) const RAW_TCP: &str = "raw TCP";
 
 /// A system that node streams are compared with. Only its fastest variant counts.
 #[derive(Debug)]
@@ -26,7 +23,6 @@ pub(super) struct Baseline {
 pub(super) struct Row {
     pub(super) label: String,
     pub(super) streams: Series,
-    pub(super) direct: Series,
     pub(super) baselines: Vec<Baseline>,
 }
 
@@ -46,8 +42,9 @@ pub(super) fn plain_row(
     let mut baselines = vec![
         Baseline::of("tonic", this_program, &[System::Tonic], workload),
         Baseline::of("bare streams", this_program, &[System::Bare], workload),
+        Baseline::of("HTTP/2", this_program, &[System::Http2], workload),
         Baseline::of("plain gRPC", this_program, &[System::Grpc], workload),
-        Baseline::of(RAW_TCP, this_program, &[System::Tcp], workload),
+        Baseline::of("raw TCP", this_program, &[System::Tcp], workload),
     ];
     baselines.extend(Baseline::tarpc(args, workload));
     baselines.extend(Baseline::go(args, workload));
@@ -59,7 +56,6 @@ pub(super) fn plain_row(
     Row {
         label,
         streams: Series::of(this_program, System::Streams, workload),
-        direct: Series::of(this_program, System::Direct, workload),
         baselines,
     }
 }
@@ -77,17 +73,17 @@ pub(super) fn job_row(args: &Throughput, this_program: &Path, call: Call, caller
     };
 
     let tonic = Baseline::of("tonic", this_program, &[System::Tonic], workload);
+    let http2 = Baseline::of("HTTP/2", this_program, &[System::Http2], workload);
     let heading = "our handlers that return at once";
     let at_once = Baseline::of(heading, this_program, &[System::Streams], without_job);
 
-    let mut baselines = vec![tonic];
+    let mut baselines = vec![tonic, http2];
     baselines.extend(Baseline::tarpc(args, workload));
     baselines.push(at_once);
 
     Row {
         label: format!("`{}`, {callers}", name(call)),
         streams: Series::of(this_program, System::Streams, workload),
-        direct: Series::of(this_program, System::Direct, workload),
         baselines,
     }
 }
@@ -96,9 +92,7 @@ impl Row {
     pub(super) fn series_mut(&mut self) -> impl Iterator<Item = &mut Series> {
         let baselines = self.baselines.iter_mut();
         let variants = baselines.flat_map(|baseline| &mut baseline.variants);
-        [&mut self.streams, &mut self.direct]
-            .into_iter()
-            .chain(variants)
+        iter::once(&mut self.streams).chain(variants)
     }
 
     /// Measures each series once, so that a change in the machine's speed affects all alike.
@@ -130,7 +124,7 @@ impl Baseline {
     /// Returns `None` without `--tarpc`.
     fn tarpc(args: &Throughput, workload: Workload) -> Option<Self> {
         let systems = [System::Tarpc, System::TarpcSpawned];
-        Some(Self::of(TARPC, args.tarpc.as_ref()?, &systems, workload))
+        Some(Self::of("tarpc", args.tarpc.as_ref()?, &systems, workload))
     }
 
     /// Returns `None` without `--go`.

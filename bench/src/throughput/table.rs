@@ -1,6 +1,6 @@
 //! Formats measured rows as a Markdown table.
 
-use super::row::{RAW_TCP, Row, TARPC};
+use super::row::Row;
 use super::series::Series;
 use crate::stats::Spread;
 
@@ -17,36 +17,6 @@ pub(super) fn format(labels: &str, rows: &[Row]) -> String {
             cells.push(ratio(&row.streams, &baseline.variants));
         }
         text += &line(&cells);
-    }
-    text
-}
-
-/// Formats the direct streams of `rows`. A cell is a dash if its row lacks the baseline.
-pub(super) fn format_direct<'a>(rows: impl Iterator<Item = &'a Row>) -> String {
-    let headings = [
-        "Payload or call, callers",
-        "Calls per second",
-        "To HTTP/2",
-        "To tarpc",
-        "To raw TCP",
-    ];
-
-    let mut text = header(&headings.map(String::from));
-    for row in rows {
-        let to = |name| {
-            let baseline = row.baselines.iter().find(|baseline| baseline.name == name);
-            ratio(
-                &row.direct,
-                baseline.map_or(&[], |baseline| &baseline.variants),
-            )
-        };
-        text += &line(&[
-            row.label.clone(),
-            format!("{:.0}", median(&row.direct)),
-            ratio(&row.direct, std::slice::from_ref(&row.streams)),
-            to(TARPC),
-            to(RAW_TCP),
-        ]);
     }
     text
 }
@@ -112,17 +82,12 @@ mod tests {
         let row = Row {
             label: "16 B, 1".to_string(),
             streams: series([100.0, 200.0, 300.0]),
-            direct: series([150.0, 400.0, 600.0]),
             baselines: vec![baseline],
         };
 
         let expected = "| Payload, callers | Calls per second | To tarpc |\n\
             |---|---|---|\n\
             | 16 B, 1 | 200 | 1.00 (0.50–2.00) |\n";
-        let rows = [row];
-        assert_eq!(format("Payload, callers", &rows), expected);
-
-        let direct = "| 16 B, 1 | 400 | 2.0 (1.5–2.0) | 2.0 (1.0–3.0) | - |\n";
-        assert!(format_direct(rows.iter()).ends_with(direct));
+        assert_eq!(format("Payload, callers", &[row]), expected);
     }
 }

@@ -19,6 +19,7 @@ pub fn beneath_h2(socket: impl Connection, is_server: bool) -> impl Connection {
         let announced = Announced {
             window: 1 << 20,
             max_streams: None,
+            offers_direct_streams: false,
         };
         let filter = Filter::server(&memory, InboundStreams::new(&memory), Some(announced));
         return Http2Io::new(Box::pin(socket), filter, None);

@@ -1,5 +1,6 @@
 //! The attributes of an outgoing request: envelope, send notification and transport.
 
+use std::fmt;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Weak};
 
@@ -200,11 +201,31 @@ pub enum Transport {
     /// One long-lived stream per node. Calls arrive in the order in which they were started, with
     /// [some exceptions](crate::guide::guarantees#exceptions), and cost a fraction of a gRPC call.
     /// The nodes must be served by this crate, or by Gorums for Go. Its versions v0.7 to v0.11 need
-    /// [`legacy_protocol`](crate::ManagerBuilder::legacy_protocol). Between processes of
-    /// this crate, [`direct_streams`](crate::ManagerBuilder::direct_streams) are faster.
+    /// [`legacy_protocol`](crate::ManagerBuilder::legacy_protocol).
     #[default]
     NodeStream,
     /// A separate gRPC call per request, so a node can be any gRPC server. Calls may arrive in any
     /// order.
     Grpc,
+}
+
+/// The protocol beneath a node stream. The two ends [choose](crate::guide::nodes#transports) it when
+/// they connect.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[non_exhaustive]
+pub enum Carrier {
+    /// The stream has a connection of its own, without HTTP/2.
+    Direct,
+    /// The stream is a gRPC call over HTTP/2.
+    Http2,
+}
+
+/// `direct` or `HTTP/2`.
+impl fmt::Display for Carrier {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.pad(match self {
+            Self::Direct => "direct",
+            Self::Http2 => "HTTP/2",
+        })
+    }
 }

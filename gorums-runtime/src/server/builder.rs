@@ -57,6 +57,7 @@ pub struct Server {
     /// How long a client that sends keepalives may be silent.
     pub(super) silence_timeout: Option<Duration>,
     pub(super) max_connections: usize,
+    pub(super) offers_direct_streams: bool,
     /// The setting for direct streams. `transport` has its own.
     pub(super) max_connection_age: Duration,
     pub(super) standard: StandardServices,
@@ -84,6 +85,7 @@ impl Server {
             grace: Self::DEFAULT_GRACE,
             handshake_timeout: Self::DEFAULT_HANDSHAKE_TIMEOUT,
             max_connections: usize::MAX,
+            offers_direct_streams: true,
             max_connection_age: Duration::MAX,
             silence_timeout: Some(PING_INTERVAL + PING_TIMEOUT),
             keep_alive: Some(PingSettings {
@@ -133,6 +135,9 @@ impl Server {
     /// Configures the underlying tonic server, starting from the options of [`recommended_server`].
     /// To enable TLS, use `tls` instead.
     ///
+    /// This keeps all node streams on HTTP/2, because the faster
+    /// [direct streams](crate::guide::nodes#transports) would bypass tonic's options.
+    ///
     /// This hands the keepalive timeout over to tonic, which also closes connections that are
     /// merely slow. Unless you set tonic's keepalive options yourself, call
     /// [`keep_alive`](Self::keep_alive) afterwards.
@@ -143,11 +148,6 @@ impl Server {
     ///
     /// tonic's `timeout` bounds plain gRPC calls only, because tonic sees a node stream as one call
     /// that is answered at once. [`ReplicaServer::timeout`] bounds the handlers of both transports.
-    ///
-    /// [Direct streams](crate::ManagerBuilder::direct_streams) bypass tonic, and follow only its
-    /// header limit and its window of a stream. For them, use
-    /// [`max_connection_age`](Self::max_connection_age) and [`keep_alive`](Self::keep_alive). A
-    /// server with tonic's own TLS serves none.
     ///
     /// A `max_concurrent_streams` from 1 to 99 is announced, and clients keep to it. The server
     /// refuses streams only beyond 100 though, because a proxy may open that many before it learns
@@ -168,6 +168,13 @@ impl Server {
         self.transport = configure(self.transport);
         self.window = None;
         self.keep_alive = None;
+        self.without_direct_streams()
+    }
+
+    /// Keeps all node streams on HTTP/2. By default, the server offers
+    /// [direct streams](crate::guide::nodes#transports) to its clients, which are faster.
+    pub fn without_direct_streams(mut self) -> Self {
+        self.offers_direct_streams = false;
         self
     }
 
@@ -206,8 +213,9 @@ impl Server {
     ///
     /// An HTTP/2 proxy answers pings itself. A gorums-rs client behind one therefore sends
     /// keepalives on its node stream, and loses the stream if it is silent for
-    /// `interval + timeout`. The same holds for a
-    /// [direct stream](crate::ManagerBuilder::direct_streams).
+    /// `interval + timeout`. The same holds for a [direct stream](crate::guide::nodes#transports).
+    /// That also ends if the server cannot read it for as long, because its client has exceeded its
+    /// credit while the server is short of memory.
     ///
     /// For plain gRPC, Go and `legacy_protocol`, only a proxy's timeouts apply. nginx answers no
     /// ping while a reply waits for its client, so a client can lose its call if a large reply
@@ -229,8 +237,10 @@ impl Server {
     /// Disables keepalive pings. If a client dies without closing its connection, the server keeps
     /// the connection and its node stream forever.
     pub fn without_keep_alive(mut self) -> Self {
+        self.transport = self.transport.http2_keepalive_interval(None);
+        self.keep_alive = None;
         self.silence_timeout = None;
-        self.configure(|server| server.http2_keepalive_interval(None))
+        self
     }
 
     /// Sets how long a client may take for the TLS and HTTP/2 handshakes, or to open a direct

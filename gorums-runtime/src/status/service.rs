@@ -13,7 +13,7 @@ use crate::client::manager::Manager;
 use crate::client::node::Node;
 use crate::client::node_state::{LastError, NodeError};
 use crate::observe::telemetry::micros;
-use crate::rpc::{Method, MethodDescriptor, NodeId};
+use crate::rpc::{self, Method, MethodDescriptor, NodeId};
 use crate::server::handler::Context;
 use crate::server::service::{Handlers, ReplicaServer, Serve, ServiceName};
 
@@ -75,6 +75,15 @@ struct NodeMessage {
     last_error: Option<ErrorMessage>,
     #[prost(message, optional, tag = "10")]
     delivery_failure: Option<ErrorMessage>,
+    #[prost(enumeration = "Carrier", tag = "11")]
+    carrier: i32,
+}
+
+#[derive(Clone, Copy, Debug, prost::Enumeration)]
+enum Carrier {
+    Unspecified = 0,
+    Direct = 1,
+    Http2 = 2,
 }
 
 #[derive(Clone, prost::Message)]
@@ -158,11 +167,18 @@ pub(super) async fn ask(node: &Node, timeout: Duration) -> Result<Snapshot, Node
 impl From<NodeStatus> for NodeMessage {
     fn from(node: NodeStatus) -> Self {
         let at = node.since;
+        let carrier = match node.carrier {
+            None => Carrier::Unspecified,
+            Some(rpc::Carrier::Direct) => Carrier::Direct,
+            Some(rpc::Carrier::Http2) => Carrier::Http2,
+        };
+
         Self {
             id: node.node_id.get(),
             address: printable(&node.address),
             connected: node.state == NodeState::Up,
             age_us: micros(age(at)),
+            carrier: carrier.into(),
             // Zero means that the latency is unknown.
             latency_us: node.latency.map_or(0, |latency| micros(latency).max(1)),
             queued: node.queued as u64,
@@ -176,6 +192,12 @@ impl From<NodeStatus> for NodeMessage {
 
 impl From<NodeMessage> for NodeStatus {
     fn from(node: NodeMessage) -> Self {
+        let carrier = match node.carrier() {
+            Carrier::Unspecified => None,
+            Carrier::Direct => Some(rpc::Carrier::Direct),
+            Carrier::Http2 => Some(rpc::Carrier::Http2),
+        };
+
         Self {
             node_id: NodeId::new(node.id),
             address: node.address,
@@ -185,6 +207,7 @@ impl From<NodeMessage> for NodeStatus {
                 NodeState::Down
             },
             since: ago(node.age_us),
+            carrier,
             failure: node.failure.map(|error| LastError::from(error).status),
             latency: (node.latency_us > 0).then(|| Duration::from_micros(node.latency_us)),
             queued: node.queued.try_into().unwrap_or(usize::MAX),

@@ -111,8 +111,9 @@ async fn serve(cluster: &Cluster, limits: StreamLimits) -> RunningServer {
 }
 
 async fn connect(server: &RunningServer) -> NodeChannel {
-    let manager = Manager::connect([server.address().to_string()]).await;
-    let manager = manager.expect("it is up");
+    // An eager manager would open a stream of its own.
+    let builder = Manager::builder().address(server.address().to_string());
+    let manager = builder.connect_lazy().await.expect("an address");
     manager.nodes().next().expect("a node").channel()
 }
 

@@ -1,28 +1,22 @@
-//! Direct streams, with and without TLS. `.ci/direct` also runs the other tests on them.
+//! Direct streams, with and without TLS. Most other tests run on them too.
 
-use std::future::{pending, ready};
+use std::future::ready;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use futures::future::{join_all, try_join_all};
-use gorums_runtime::errors::ManagerError;
-use gorums_runtime::testing::{self, Link, Servers, Socket};
-use gorums_runtime::{Manager, ManagerBuilder, NodeId, Server, Transport};
+use gorums_runtime::testing::{self, Link, Servers};
+use gorums_runtime::{Carrier, Manager, ManagerBuilder, NodeId, Server};
 use tests::authority::Authority;
 use tests::courier::{Courier, MIB, parcel};
 use tests::generated::courier::courier_gorums::CourierNode;
 use tests::generated::courier::{Parcel, Task};
 use tests::{MS, SECOND, soon};
-use tokio::io::AsyncWriteExt;
 use tokio::time::{Instant, sleep, timeout};
 use tonic::Code;
-use tonic::transport::ServerTlsConfig;
-
-use crate::connections::fixture::{self, Host};
 
 const SERVER: NodeId = NodeId::new(1);
-const HINT: &str = "the server or a proxy may not support direct streams";
 
 /// A courier behind a link, and a builder for its clients.
 struct Fixture {
@@ -47,8 +41,7 @@ impl Fixture {
         let mut server = configure(Server::new(courier.router()));
         let mut builder = Manager::builder()
             .node(SERVER, "10.0.0.1:4000")
-            .default_timeout(Duration::MAX)
-            .direct_streams();
+            .default_timeout(Duration::MAX);
         if has_tls {
             let credentials = Authority::new().credentials(&["10.0.0.1"]);
             server = server.tls(credentials.clone()).expect("a certificate");
@@ -106,20 +99,12 @@ fn exchange(task: Task, bytes: usize, reply_bytes: usize) -> Parcel {
     }
 }
 
-/// Returns the only node's failure in the error of `connect`.
-async fn refusal(builder: ManagerBuilder) -> (Code, String) {
-    let Err(ManagerError::Connect { failed, .. }) = builder.connect().await else {
-        panic!("the node has not refused the stream");
-    };
-    assert!(!failed[0].may_be_handled());
-    (failed[0].code(), failed[0].status().message().to_owned())
-}
-
 #[tokio::test(start_paused = true)]
 async fn connect_opens_the_only_connection_of_all_calls() {
     for fixture in Fixture::both(|server| server) {
         let (manager, node) = fixture.connect().await;
         assert!(manager.connectivity().is_connected(SERVER));
+        assert_eq!(manager.status().nodes[0].carrier, Some(Carrier::Direct));
 
         for bytes in [0, 1, 8191, 65_536, MIB + 1] {
             let reply = node.call(exchange(Task::Answer, bytes, bytes)).await;
@@ -131,16 +116,13 @@ async fn connect_opens_the_only_connection_of_all_calls() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn uploads_and_plain_grpc_stay_on_http2() {
+async fn tonic_client_has_an_http2_connection_of_its_own() {
     for fixture in Fixture::both(|server| server) {
         let (_manager, node) = fixture.connect().await;
         let reply = node.client().call(Parcel::default()).await;
         reply.expect("a reply");
         assert_eq!(fixture.connections(), 2);
     }
-
-    let (_, builder) = Host::go(Duration::ZERO);
-    fixture::connect(builder.transport(Transport::Grpc).direct_streams()).await;
 }
 
 #[tokio::test(start_paused = true)]
@@ -263,12 +245,13 @@ async fn server_that_freezes_before_its_head_gets_no_request() {
     let start = Instant::now();
     let call = tokio::spawn(node.call(Parcel::default()).into_future());
 
-    // The server's preface arrives within 4 ms, and its head takes another round trip.
-    sleep(5 * MS).await;
+    // The server's SETTINGS arrive within 2 ms, and its head takes another round trip.
+    sleep(3 * MS).await;
     fixture.link.reversed().set_paused(true);
 
     let error = call.await.expect("no panic").expect_err("no head");
-    assert_eq!(start.elapsed(), ManagerBuilder::DEFAULT_CONNECT_TIMEOUT);
+    let timeout = ManagerBuilder::DEFAULT_CONNECT_TIMEOUT;
+    assert_eq!(start.elapsed().as_secs(), timeout.as_secs());
     assert!(
         error.to_string().contains("did not open a stream"),
         "{error}"
@@ -338,14 +321,10 @@ async fn shutdown_waits_until_a_large_reply_has_arrived() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn swapped_ids_fail_connect_and_reach_no_handler() {
+async fn swapped_ids_fail_only_the_calls_and_reach_no_handler() {
     let courier = Courier::default();
     let router = courier.router();
-    let systems = testing::systems_with(
-        2,
-        |_, builder| builder.manager(ManagerBuilder::direct_streams),
-        move |_| router.clone(),
-    );
+    let systems = testing::systems(2, move |_| router.clone());
     let systems = systems.await.expect("two members");
     let first = systems.system(NodeId::new(1));
     let [one, two] = [1, 2].map(|id| first.manager().node(NodeId::new(id)).expect("a member"));
@@ -354,9 +333,10 @@ async fn swapped_ids_fail_connect_and_reach_no_handler() {
     for node in [&one, &two] {
         let call = CourierNode::new(node.clone()).call(Parcel::default());
         call.await.expect("a reply");
+        assert_eq!(node.carrier(), Some(Carrier::Direct));
     }
 
-    let client = systems.client(NodeId::new(100)).direct_streams();
+    let client = systems.client(NodeId::new(100));
     let manager = client.connect_lazy().await.expect("valid");
     let swapped = [
         (NodeId::new(1), two.address()),
@@ -375,70 +355,21 @@ async fn swapped_ids_fail_connect_and_reach_no_handler() {
     }
     assert_eq!(courier.started(), 2);
 
-    let misdirected = systems.client(NodeId::new(101)).direct_streams();
     let address = two.socket_address().expect("an IP address");
-    let misdirected = misdirected
+    let misdirected = systems
+        .client(NodeId::new(101))
         .node(NodeId::new(3), "three.test:1")
         .resolver(move |_| ready(Ok(vec![address])));
-    let (code, message) = refusal(misdirected).await;
-    assert_eq!(code, Code::FailedPrecondition);
+    let manager = misdirected.connect().await.expect("all handshakes succeed");
+
+    let three = manager.node(NodeId::new(3)).expect("a node");
+    let call = CourierNode::new(three).call(Parcel::default());
+    let error = call.await.expect_err("another member");
+    assert_eq!(error.code(), Code::FailedPrecondition);
+    assert!(!error.may_be_handled());
+
+    let message = error.status().message();
     assert!(message.starts_with("node 2 answers at the address of node 3"));
-}
-
-#[tokio::test(start_paused = true)]
-async fn other_servers_are_named_and_get_no_fallback() {
-    async fn answer(mut socket: Socket, bytes: &[u8]) {
-        socket.write_all(bytes).await.expect("it is open");
-        pending().await
-    }
-
-    let hosts = [
-        Host::start(async |socket| drop(h2::server::handshake(socket).await)),
-        Host::start(|socket| answer(socket, b"HTTP/1.1 400 Bad Request\r\n\r\n")),
-        Host::start(|socket| answer(socket, b"\xf0gorums direct stream2\r\n")),
-        Host::start(|socket| answer(socket, &[0; 2000])),
-        Host::start(|socket| answer(socket, b"")),
-        Host::start(async |socket| drop(socket)),
-    ];
-    for (host, builder) in hosts {
-        let (code, message) = refusal(builder.direct_streams()).await;
-        assert_eq!(code, Code::Unavailable);
-        assert!(message.contains(HINT), "{message}");
-        assert_eq!(host.connections(), 1);
-    }
-}
-
-#[tokio::test(start_paused = true)]
-async fn server_with_tonics_own_tls_serves_no_plaintext_stream() {
-    let fixture = Fixture::start(false, |server| {
-        let tls = ServerTlsConfig::new().identity(Authority::new().identity("10.0.0.1"));
-        server.configure(|server| server.tls_config(tls).expect("a certificate"))
-    });
-
-    let (code, message) = refusal(fixture.builder).await;
-    assert_eq!(code, Code::Unavailable);
-    assert!(message.contains("TLS"), "{message}");
-}
-
-/// Without this test, `.ci/direct` could pass on HTTP/2.
-#[tokio::test(start_paused = true)]
-async fn default_is_http2_unless_the_test_run_changes_it() {
-    let (_, builder) = Host::go(Duration::ZERO);
-    assert_eq!(
-        builder.connect().await.is_err(),
-        tests::has_direct_streams()
-    );
-}
-
-#[tokio::test(start_paused = true)]
-async fn legacy_protocol_is_refused_with_its_remedy() {
-    let fixture = Fixture::start(false, |server| server);
-    let (code, message) = refusal(fixture.builder.legacy_protocol()).await;
-    assert_eq!(code, Code::Unimplemented);
-    assert!(
-        message.contains("remove ManagerBuilder::legacy_protocol"),
-        "{message}"
-    );
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
@@ -446,7 +377,7 @@ async fn concurrent_callers_on_real_sockets_get_their_own_replies() {
     let credentials = Authority::new().credentials(&["127.0.0.1"]);
     for has_tls in [false, true] {
         let mut server = Server::new(Courier::default().router());
-        let mut builder = Manager::builder().direct_streams();
+        let mut builder = Manager::builder();
         if has_tls {
             server = server.tls(credentials.clone()).expect("a certificate");
             builder = builder.tls(credentials.clone());

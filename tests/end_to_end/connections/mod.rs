@@ -6,6 +6,7 @@ mod extreme_options;
 mod fixture;
 mod goaway;
 mod hang_up;
+mod negotiation;
 mod one_connection;
 mod options;
 mod preface;

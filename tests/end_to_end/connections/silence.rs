@@ -35,7 +35,6 @@ fn hosts() -> impl Iterator<Item = (&'static str, Host, ManagerBuilder)> {
         ("Go, legacy", legacy(Host::go(Duration::ZERO))),
     ]
     .into_iter()
-    .filter(|(name, _)| *name != "Go" || !tests::has_direct_streams())
     .map(|(name, (host, builder))| (name, host, builder))
 }
 

@@ -72,7 +72,8 @@ async fn acknowledge_once(client: Socket, server: Socket) -> io::Result<()> {
 async fn one_acknowledgement_applies_the_clients_settings() {
     on_both(async |transport| {
         for window in [None, Some(100_000), Some(30 << 20)] {
-            let accept = serve(Server::new(Cluster::start(0).router(1)));
+            // With its relay, this server stands for Go's.
+            let accept = serve(Server::new(Cluster::start(0).router(1)).without_direct_streams());
             let mut builder = client(link(), move |socket| {
                 let (near, far) = link().connect();
                 accept(far);

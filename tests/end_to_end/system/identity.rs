@@ -5,6 +5,7 @@ use std::time::Duration;
 use gorums_runtime::{Manager, NodeId, RunningSystem, System, SystemBuilder, testing};
 use tests::member::{Member, register};
 use tests::register::ReadRequest;
+use tests::register::register_gorums::RegisterNode;
 use tests::{on_both, settle, soon};
 use tokio::time::Instant;
 use tonic::Code;
@@ -60,18 +61,26 @@ async fn tonic_client_on_a_node_channel_sends_and_verifies_ids() {
     on_both(async |transport| {
         let (second, _running) =
             serve(System::builder(2, [(1, "127.0.0.1:2"), (2, NOWHERE)])).await;
-        let call = async |id: u32| {
-            let members = [(1, NOWHERE.to_string()), (id, address(&second))];
-            let builder = System::builder(1, members);
-            let builder = builder.manager(|manager| manager.transport(transport));
-            let (system, _running) = serve(builder).await;
-            let node = register(&system).node(NodeId::new(id)).expect("a member");
-            let mut client = node.client();
-            client.read_no_qc(ReadRequest {}).await
-        };
-        let reply = call(2).await.expect("it is node 2").into_inner();
+        let members = [(1, NOWHERE.to_string()), (2, address(&second))];
+        let builder = System::builder(1, members).manager(|manager| manager.transport(transport));
+        let (system, _running) = serve(builder).await;
+        let node = register(&system).node(NodeId::new(2)).expect("a member");
+        let reply = node.client().read_no_qc(ReadRequest {}).await;
+        let reply = reply.expect("it is node 2").into_inner();
         assert_eq!((reply.value.as_str(), reply.timestamp), ("1", 2));
-        let error = call(3).await.expect_err("it is not node 3");
+
+        // This manager opens no node stream, whose refusal could close the call's connection first.
+        let builder = Manager::builder().transport(transport);
+        let manager = builder
+            .node(NodeId::new(3), address(&second))
+            .connect_lazy()
+            .await;
+        let node = manager.expect("an address").nodes().next().expect("a node");
+        let refused = RegisterNode::new(node)
+            .client()
+            .read_no_qc(ReadRequest {})
+            .await;
+        let error = refused.expect_err("it is not node 3");
         assert_eq!(error.code(), Code::FailedPrecondition, "{error}");
         let text = error.message();
         assert!(

@@ -199,13 +199,18 @@ async fn one_way_messages_are_refused_and_reported() {
             let client = members.client(|builder| builder).await;
             let mut errors = client.node_errors();
             let nodes = NumberedConfiguration::new(client.configuration());
-            match is_streamed {
-                true => nodes.multicast_stream(request(1)).await.unwrap(),
-                false => nodes.multicast(request(2)).await.unwrap(),
-            }
-
+            let sent = match is_streamed {
+                true => nodes.multicast_stream(request(1)).await,
+                false => nodes.multicast(request(2)).await,
+            };
             members.assert_no_handler_ran().await;
-            assert_eq!(client.node(TWO).unwrap().lost_messages(), 1);
+
+            // A direct stream is refused before it sends a message, so the sender gets the error.
+            let is_direct = transport == Transport::NodeStream && tests::has_direct_streams();
+            assert_eq!(sent.is_err(), is_direct);
+            let lost_messages = client.node(TWO).unwrap().lost_messages();
+            assert_eq!(lost_messages, u64::from(!is_direct));
+
             let error = errors.next().await.unwrap();
             assert_eq!(error.code(), Code::FailedPrecondition, "{error}");
         }

@@ -19,6 +19,8 @@ use crate::wire::message::Message;
 
 const PATH: &str = "/stream.Gorums/NodeStream";
 const FIELDS_FLAG: u8 = 0x80;
+const PREFACE_BYTES: usize = 24;
+const OFFER: [u8; 6] = [0xf0, 0x2b, 0, 0, 0, 1];
 
 /// A head or an end, as `docs/wire.md` declares it.
 #[derive(Clone, PartialEq, prost::Message)]
@@ -64,9 +66,9 @@ impl Fields {
     }
 }
 
-/// The documented preface, the shortest head of a client, its half-close, and the server's OK.
+/// The documented opening, the shortest head of a client, its half-close, and the server's OK.
 struct Documented {
-    preface: Bytes,
+    opening: Bytes,
     head: Bytes,
     half_close: Bytes,
     ok: Bytes,
@@ -74,9 +76,9 @@ struct Documented {
 
 fn documented() -> Documented {
     let blocks = documented_bytes("Direct streams").try_into();
-    let [preface, head, half_close, ok] = blocks.expect("four blocks");
+    let [opening, head, half_close, ok] = blocks.expect("four blocks");
     Documented {
-        preface,
+        opening,
         head,
         half_close,
         ok,
@@ -112,28 +114,22 @@ async fn send(socket: &mut Socket, bytes: &[u8]) {
     socket.write_all(bytes).await.expect("it is open");
 }
 
-/// Sends the preface, and expects the same from the other end, after any HTTP/2 frames.
+/// Reads an HTTP/2 frame, and returns its type and its payload.
+async fn read_frame(socket: &mut Socket) -> (u8, Vec<u8>) {
+    let mut header = [0; 9];
+    socket.read_exact(&mut header).await.expect("a header");
+    assert_eq!(header[0], 0, "the frame is small");
+
+    let mut payload = vec![0; usize::from(u16::from_be_bytes([header[1], header[2]]))];
+    socket.read_exact(&mut payload).await.expect("a payload");
+    (header[3], payload)
+}
+
+/// Sends the opening, and expects the server's offer.
 async fn greet(mut socket: Socket) -> Socket {
-    let preface = documented().preface;
-    send(&mut socket, &preface).await;
-
-    let mut answer = vec![0; preface.len()];
-    loop {
-        answer[0] = socket.read_u8().await.expect("a frame or the preface");
-        if answer[0] != 0 {
-            break;
-        }
-        // The rest of an HTTP/2 frame: its type, flags, stream id and payload.
-        let len = socket.read_u16().await.expect("a length");
-        let mut rest = vec![0; 6 + usize::from(len)];
-        socket.read_exact(&mut rest).await.expect("a frame");
-    }
-
-    socket
-        .read_exact(&mut answer[1..])
-        .await
-        .expect("a preface");
-    assert_eq!(answer, preface);
+    send(&mut socket, &documented().opening).await;
+    let (_, settings) = read_frame(&mut socket).await;
+    assert!(settings.as_chunks().0.contains(&OFFER), "{settings:?}");
     socket
 }
 
@@ -185,7 +181,6 @@ async fn client_waits_for_the_head_and_repeats_its_half_close() {
     let near = std::sync::Mutex::new(Some(near));
     let builder = Manager::builder()
         .node(NodeId::new(2), "10.0.0.2:4000")
-        .direct_streams()
         .connector(move |_| {
             let socket = near.lock().expect("no panic").take();
             std::future::ready(Ok(socket.expect("one connection")))
@@ -194,7 +189,16 @@ async fn client_waits_for_the_head_and_repeats_its_half_close() {
     let node = CourierNode::new(manager.nodes().next().expect("a node"));
     node.post(Parcel::default()).detach();
 
-    let mut socket = greet(far).await;
+    // The client speaks first, and its SETTINGS start as documented.
+    let opening = documented().opening;
+    let (preface, settings) = opening.split_at(PREFACE_BYTES);
+    let mut socket = far;
+    let mut received = [0; PREFACE_BYTES];
+    socket.read_exact(&mut received).await.expect("a preface");
+    assert_eq!(received, preface);
+    assert!(read_frame(&mut socket).await.1.starts_with(&settings[9..]));
+
+    send(&mut socket, settings).await;
     let head = Fields::read(&mut socket).await;
     assert_eq!((&*head.authority, &*head.path), ("10.0.0.2:4000", PATH));
     assert_eq!(head.get("gorums-recipient"), Some("2@10.0.0.2:4000"));
@@ -289,12 +293,12 @@ async fn member_refuses_a_head_that_names_another_recipient() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn incomplete_preface_or_head_ends_at_the_handshake_timeout() {
-    let Documented { preface, head, .. } = documented();
-    let opening = [preface, head].concat();
+async fn incomplete_opening_or_head_ends_at_the_handshake_timeout() {
+    let Documented { opening, head, .. } = documented();
+    let opening = [opening, head].concat();
     let (_, host) = start();
 
-    for len in [0, 1, 23, 24, 26, opening.len() - 1] {
+    for len in [0, 1, 24, 26, 44, 45, 47, opening.len() - 1] {
         let mut socket = host.connect();
         send(&mut socket, &opening[..len]).await;
         let time = time_to_close(&mut socket).await;
@@ -368,4 +372,106 @@ async fn start_of_a_message_arrives_before_its_end() {
     let (_, reply) = read_message(&mut socket).await;
     let status = Message::of(&reply).status.expect("a failure");
     assert_eq!(status.code, tonic::Code::OutOfRange as i32);
+}
+
+#[tokio::test(start_paused = true)]
+async fn only_the_documented_opening_leaves_http2() {
+    const SETTINGS: u8 = 4;
+    let opening = documented().opening;
+    let with_byte = |index: usize, byte| {
+        let mut changed = opening.to_vec();
+        changed[index] = byte;
+        changed
+    };
+    let empty_settings = [
+        &opening[..PREFACE_BYTES],
+        &[0, 0, 0, SETTINGS, 0, 0, 0, 0, 0],
+    ]
+    .concat();
+
+    let (_, host) = start();
+    for opening in [empty_settings, with_byte(34, 0x29), with_byte(44, 2)] {
+        let mut socket = host.connect();
+        for byte in opening {
+            send(&mut socket, &[byte]).await;
+            sleep(MS).await;
+        }
+
+        read_frame(&mut socket).await;
+        let acknowledgement = (SETTINGS, Vec::new());
+        while read_frame(&mut socket).await != acknowledgement {}
+
+        // The pings have started, although the client has sent nothing more.
+        assert!(time_to_close(&mut socket).await <= 15 * SECOND);
+    }
+}
+
+/// A sidecar passes such bytes through, so their client could choose its own identity header.
+#[tokio::test(start_paused = true)]
+async fn connection_that_does_not_start_as_http2_reaches_no_handler() {
+    let Documented { opening, head, .. } = documented();
+    let (courier, host) = start();
+
+    for start in [&b"\xf0gorums direct stream1\r\n"[..], &opening[1..], &[]] {
+        let mut socket = host.connect();
+        let bytes = [start, &head, &call(&Parcel::default())].concat();
+        send(&mut socket, &bytes).await;
+        assert!(time_to_close(&mut socket).await < SECOND);
+    }
+    assert_eq!(courier.started(), 0);
+}
+
+#[tokio::test(start_paused = true)]
+async fn server_without_an_offer_does_not_switch() {
+    let courier = Courier::default();
+    let host = Host::start(Server::new(courier.router()).configure(|server| server));
+    let Documented { opening, head, .. } = documented();
+
+    let mut socket = host.connect();
+    let bytes = [opening, head, call(&Parcel::default()).into()].concat();
+    send(&mut socket, &bytes).await;
+
+    let (_, settings) = read_frame(&mut socket).await;
+    assert!(!settings.as_chunks().0.contains(&OFFER));
+    time_to_close(&mut socket).await;
+    assert_eq!(courier.started(), 0);
+}
+
+#[tokio::test(start_paused = true)]
+async fn refused_client_loses_its_connection_at_the_handshake_timeout() {
+    let refused_by_the_connection = Fields::default();
+    let refused_by_the_service = head().with("gorums-client", "malformed");
+    let (_, host) = start();
+
+    for head in [refused_by_the_connection, refused_by_the_service] {
+        let start = Instant::now();
+        let mut socket = greet(host.connect()).await;
+        send(&mut socket, &head.bytes()).await;
+        assert!(Fields::read(&mut socket).await.get("grpc-status").is_some());
+
+        let keepalive = documented().half_close;
+        while socket.write_all(&keepalive).await.is_ok() {
+            sleep(100 * MS).await;
+        }
+        assert!(start.elapsed() < Server::DEFAULT_HANDSHAKE_TIMEOUT + SECOND);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn session_that_does_not_read_ends_after_the_keepalive_timeout() {
+    let courier = Courier::default();
+    let limits = StreamLimits::new().backlog(1, MIB);
+    let host = Host::start(Server::new(courier.router()).stream_limits(limits));
+
+    // This client uses no credit, so the full backlog stops the server's reads.
+    let mut socket = open(&host).await;
+    for _ in 0..4 {
+        send(&mut socket, &call(&parcel(Task::Poll, 0))).await;
+    }
+    sleep(SECOND).await;
+    assert_eq!(courier.started(), 1);
+
+    drop(socket);
+    let ended = timeout(15 * SECOND, courier.until_ended(1)).await;
+    ended.expect("the handler is cancelled");
 }

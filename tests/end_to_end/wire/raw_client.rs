@@ -1,31 +1,47 @@
 //! A client that sends arbitrary messages, and leaves replies undecoded.
+//!
+//! Its stream is direct if the test run has direct streams, and if its headers allow that.
 
+use std::fmt;
+use std::future::ready;
 use std::time::Duration;
 
-use futures::{Stream, StreamExt};
+use futures::stream::{BoxStream, unfold};
+use futures::{Stream, StreamExt, TryStreamExt};
+use gorums_runtime::simulation::send_direct;
 use gorums_runtime::testing::Replicas;
 use gorums_runtime::{Node, NodeId};
 use prost::bytes::Bytes;
-use tests::soon;
+use tests::{SECOND, soon};
 use tokio::sync::mpsc;
+use tokio::time::timeout;
 use tokio_stream::wrappers::UnboundedReceiverStream;
+use tonic::body::Body;
 use tonic::client::Grpc;
 use tonic::codegen::http::uri::PathAndQuery;
-use tonic::metadata::{MetadataKey, MetadataMap};
-use tonic::{Request, Status, Streaming};
+use tonic::codegen::{Service, http};
+use tonic::metadata::{MetadataKey, MetadataMap, MetadataValue};
+use tonic::{Request, Response, Status};
+use tower::service_fn;
 
 use crate::wire::bytes::{BytesCodec, hex};
+use crate::wire::message::Message;
 
 /// The headers of a client that knows the extensions.
 pub(crate) const EXTENDED: [(&str, &str); 1] = [("gorums-ext", "1")];
 
 /// A node stream to a replica.
-#[derive(Debug)]
 pub(crate) struct RawClient {
     /// The headers that the replica answered with.
     pub(crate) headers: MetadataMap,
     requests: Option<mpsc::UnboundedSender<Bytes>>,
-    replies: Streaming<Bytes>,
+    replies: BoxStream<'static, Result<Bytes, Status>>,
+}
+
+impl fmt::Debug for RawClient {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_tuple("RawClient").field(&self.headers).finish()
+    }
 }
 
 impl RawClient {
@@ -58,19 +74,20 @@ impl RawClient {
         headers: &[(&'static str, &str)],
         requests: impl Stream<Item = Bytes> + Send + 'static,
     ) -> Result<Self, Status> {
-        let mut grpc = Grpc::new(node.channel());
-        grpc.ready().await.expect("a connection");
-        let mut request = Request::new(requests);
+        let mut request = Request::new(requests.boxed());
         for (key, value) in headers {
             let value = value.parse().expect("ASCII");
             let key = MetadataKey::from_static(key);
             request.metadata_mut().insert(key, value);
         }
-        let path = PathAndQuery::from_static("/stream.Gorums/NodeStream");
-        let (headers, replies, _) = grpc
-            .streaming(request, path, BytesCodec)
-            .await?
-            .into_parts();
+
+        let is_direct = tests::has_direct_streams() && headers.contains(&EXTENDED[0]);
+        let response = match is_direct {
+            true => open_direct(node.clone(), request).await?,
+            false => open_on(node.channel(), request).await?,
+        };
+
+        let (headers, replies, _) = response.into_parts();
         Ok(Self {
             headers,
             requests: None,
@@ -104,9 +121,7 @@ impl RawClient {
 
     /// Returns whether the stream stays open and silent for `time`.
     pub(crate) async fn is_silent_for(&mut self, time: Duration) -> bool {
-        tokio::time::timeout(time, self.replies.next())
-            .await
-            .is_err()
+        timeout(time, self.replies.next()).await.is_err()
     }
 
     /// Waits for the final status. Panics if another reply arrives first.
@@ -117,4 +132,44 @@ impl RawClient {
             None => Ok(()),
         }
     }
+}
+
+type Requests = Request<BoxStream<'static, Bytes>>;
+type Replies = Response<BoxStream<'static, Result<Bytes, Status>>>;
+
+async fn open_on<C>(channel: C, request: Requests) -> Result<Replies, Status>
+where
+    C: Service<http::Request<Body>, Response = http::Response<Body>, Error = Status>,
+{
+    let mut grpc = Grpc::new(channel);
+    grpc.ready().await.expect("a connection");
+    let path = PathAndQuery::from_static("/stream.Gorums/NodeStream");
+    let response = grpc.streaming(request, path, BytesCodec).await?;
+    Ok(response.map(StreamExt::boxed))
+}
+
+/// Opens a direct stream. Adds the keepalives that it needs, and hides the GOAWAY notice.
+async fn open_direct(node: Node, request: Requests) -> Result<Replies, Status> {
+    let mut request = request.map(with_keepalives);
+    let proxied = MetadataValue::from_static("1");
+    request.metadata_mut().insert("gorums-proxied", proxied);
+
+    let channel = service_fn(|request| send_direct(node.clone(), request));
+    let response = open_on(channel, request).await?;
+
+    let notice = Message::default().entry("gorums-goaway", "").bytes();
+    Ok(response.map(|replies| {
+        let others = replies.try_filter(move |reply| ready(*reply != notice));
+        others.boxed()
+    }))
+}
+
+/// Sends a keepalive whenever `requests` has been idle for a second.
+fn with_keepalives(requests: BoxStream<'static, Bytes>) -> BoxStream<'static, Bytes> {
+    let messages = unfold(requests, async |mut requests| {
+        let keepalive = || Message::default().entry("gorums-keep-alive", "0").bytes();
+        let next = timeout(SECOND, requests.next()).await;
+        Some((next.unwrap_or_else(|_| Some(keepalive()))?, requests))
+    });
+    messages.boxed()
 }

@@ -4,6 +4,7 @@ use std::task::{Context, Poll};
 
 use futures::future::BoxFuture;
 use futures::{FutureExt, StreamExt};
+use gorums_runtime::Server;
 use gorums_runtime::server::Router;
 use prost::bytes::Bytes;
 use tests::network::Network;
@@ -48,10 +49,16 @@ pub(crate) struct RawStream {
 }
 
 impl RawNode {
-    /// Starts node `number`, or restarts it.
+    /// Starts node `number`, or restarts it. A node with the extensions offers direct streams.
     pub(crate) fn serve(network: &Network, number: u8, kind: Kind) -> Self {
         let (node, router) = Self::new(kind);
-        network.serve_with_tonic(number, router);
+        match kind {
+            Kind::Go | Kind::NewerGo => network.serve_with_tonic(number, router),
+            // The node does not ask its client for keepalives.
+            Kind::Extended | Kind::KeepsAlive => {
+                network.serve_with(number, Server::new(router).without_keep_alive());
+            }
+        }
         node
     }
 

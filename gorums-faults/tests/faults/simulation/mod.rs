@@ -1,5 +1,6 @@
 //! Whole simulations of a majority register.
 
+mod carriers;
 mod lost_disks;
 mod operators;
 mod register;

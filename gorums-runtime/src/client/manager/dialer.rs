@@ -293,16 +293,17 @@ impl Dialer {
         let NodeAddress { id, name, .. } = destination.address.clone();
         let failed = |status| NodeError::new(id, name, never_sent(&status));
 
-        if self.connection.has_direct_streams() {
-            let node = self.connect_lazy(destination);
-            node.track_connectivity();
-            node.stream().connect().await.map_err(failed)?;
-            return Ok(node);
-        }
-
         let connecting = destination.endpoint.connect(self.shared.transport);
         let channels = connecting.await.map_err(failed)?;
-        Ok(self.node(destination, channels))
+        let awaits_stream = channels.awaits_stream();
+        let node = self.node(destination, channels);
+
+        // A refusal of the stream fails only the calls, as over HTTP/2.
+        if awaits_stream {
+            node.track_connectivity();
+            node.stream().connect().await;
+        }
+        Ok(node)
     }
 
     /// Returns a node that connects on its first call.

@@ -59,8 +59,8 @@ pub(super) struct Driver {
     pub(super) emptied: Mutex<Option<StreamNumber>>,
     /// The earliest time at which the next stream may start to drain.
     next_drain: Mutex<Option<Instant>>,
-    /// Whether the node accepted the first stream.
-    first_outcome: SetOnce<Result<(), Status>>,
+    /// Set when the first stream has been accepted, or has failed.
+    first_outcome: SetOnce<()>,
     /// Set from the node's acceptance of a stream until the lane has no stream.
     is_connected: Flag,
     /// Notified when a stream has ended.
@@ -154,13 +154,13 @@ impl Driver {
         self.info.tasks.spawn(task.run(barrier));
     }
 
-    /// Opens the first stream, and waits until the node has accepted it.
-    pub(super) async fn connect(self: &Arc<Self>) -> Result<(), Status> {
+    /// Opens the first stream, and waits until the node has accepted it or it has failed.
+    pub(super) async fn connect(self: &Arc<Self>) {
         let needs_open = self.state.lock().begin();
         if let Some(needs_open) = needs_open {
             self.open_if(needs_open);
         }
-        self.first_outcome.wait().await.clone()
+        self.first_outcome.wait().await;
     }
 
     /// Reopens the stream, with back-off, whenever it ends. Returns once the queue is closed.
@@ -303,6 +303,7 @@ impl Driver {
             keepalive,
             own_keepalive,
             connection,
+            carrier,
             server,
             support,
             drain_mode,
@@ -316,11 +317,14 @@ impl Driver {
         }
         let opened = self.record_acceptance(stream, support).unwrap_or(start);
         self.info.health.record_opening(opened - start);
+        if let Some(carrier) = carrier {
+            self.info.health.record_carrier(carrier);
+        }
         if self.is_default_lane && !is_assumed_connected {
             self.info.connect();
         }
         self.is_connected.set();
-        let _ = self.first_outcome.set(Ok(()));
+        let _ = self.first_outcome.set(());
 
         let reverse = reverse.map(Arc::new);
         let goaway_notice = CancellationToken::new();
@@ -535,7 +539,7 @@ impl Driver {
         if self.is_connected.take() && !self.info.drain.has_begun() {
             self.opener.channels.report_lost_stream();
         }
-        let _ = self.first_outcome.set(Err(reason));
+        let _ = self.first_outcome.set(());
     }
 }
 

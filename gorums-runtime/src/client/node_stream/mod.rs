@@ -222,9 +222,9 @@ impl NodeStream {
         self.0.state.lock().late()
     }
 
-    /// Opens the first stream, and waits until the node has accepted it.
-    pub(crate) async fn connect(&self) -> Result<(), Status> {
-        self.0.connect().await
+    /// Opens the first stream, and waits until the node has accepted it or it has failed.
+    pub(crate) async fn connect(&self) {
+        self.0.connect().await;
     }
 
     /// Keeps the stream open, reconnecting as needed, until the node is closed.

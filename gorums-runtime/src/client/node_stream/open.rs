@@ -25,8 +25,8 @@ use super::keepalive::{KeepaliveMonitor, KeepaliveSender};
 use super::shared_state::SharedState;
 use crate::client::node_state::DISCONNECTED;
 use crate::client::options::ManagerOptions;
-use crate::net::channel::{Channels, ConnectionHandle, DirectRoute, send};
-use crate::rpc::{Deadline, MessageSize, ServerId, claimed_id, status};
+use crate::net::channel::{Channels, ConnectionHandle, DirectConnection, send};
+use crate::rpc::{Carrier, Deadline, MessageSize, ServerId, claimed_id, status};
 use crate::util::Mutex;
 use crate::wire::{
     ACCEPTED, AttachReverse, CLIENT, ClientId, Compressor, Decompressor, FOLLOWS, InterleavedBody,
@@ -65,6 +65,8 @@ pub(super) struct OpenedStream {
     pub(super) keepalive: KeepaliveMonitor,
     pub(super) own_keepalive: Option<KeepaliveSender>,
     pub(super) connection: ConnectionHandle,
+    /// `None` for a reverse stream.
+    pub(super) carrier: Option<Carrier>,
     pub(super) server: Option<ServerId>,
     pub(super) support: Support,
     /// `None` if the next stream must not be opened before this one has ended.
@@ -76,6 +78,7 @@ struct Accepted {
     response: Response<Body>,
     server: Option<ServerId>,
     connection: ConnectionHandle,
+    carrier: Carrier,
 }
 
 impl Opener {
@@ -159,13 +162,8 @@ impl Opener {
             response,
             server,
             connection,
-        } = match self.channels.direct() {
-            Some(route) => self
-                .send_direct(&route, request)
-                .await
-                .map_err(StreamEnd::never_sent)?,
-            None => self.send_over_http2(request, follows).await?,
-        };
+            carrier,
+        } = self.send(request, follows).await?;
         let (head, body) = response.into_parts();
 
         self.set_lane_support(if head.headers.contains_key(LANES) {
@@ -188,10 +186,21 @@ impl Opener {
             keepalive,
             own_keepalive: KeepaliveSender::negotiated(&head.headers),
             connection,
+            carrier: Some(carrier),
             server,
             support: Support::of(&head.headers),
             drain_mode: self.drain_mode(&head.headers),
         })
+    }
+
+    /// Sends `request` on the carrier that both ends have chosen.
+    async fn send(&self, request: Request<Body>, follows: bool) -> Result<Accepted, StreamEnd> {
+        let opened = match self.channels.negotiate().await {
+            Ok(None) => return self.send_over_http2(request, follows).await,
+            Ok(Some(connection)) => self.send_direct(connection, request).await,
+            Err(status) => Err(self.refused(status)),
+        };
+        opened.map_err(StreamEnd::never_sent)
     }
 
     /// Sends `request` on the main channel. Its messages do not wait for the response.
@@ -223,6 +232,7 @@ impl Opener {
             server,
             // A lane opens one stream at a time, so the latest connection carries this one.
             connection: self.channels.connection(),
+            carrier: Carrier::Http2,
         })
     }
 
@@ -230,13 +240,16 @@ impl Opener {
     /// accepted the stream.
     async fn send_direct(
         &self,
-        route: &DirectRoute,
+        connection: DirectConnection,
         request: Request<Body>,
     ) -> Result<Accepted, StreamEnd> {
-        let (head, body) = request.into_parts();
+        let (mut head, body) = request.into_parts();
+        if let Some(interval) = self.options.direct_keep_alive {
+            head.headers.insert(KEEP_ALIVE, keep_alive_header(interval));
+        }
 
         let sent_at = Instant::now();
-        let opening = route.open(head.uri.path(), head.headers, self.channels.outflow());
+        let opening = connection.open(head.uri.path(), head.headers, self.channels.outflow());
         let (mut response, connection) = opening.await.map_err(|status| self.refused(status))?;
 
         let checked = self.channels.check_response(&mut response, sent_at);
@@ -248,6 +261,7 @@ impl Opener {
             response: response.map(|stream| stream.start(body, keepalive)),
             server,
             connection,
+            carrier: Carrier::Direct,
         })
     }
 
@@ -472,6 +486,7 @@ impl ReverseStream {
             keepalive: KeepaliveMonitor::negotiated(&HeaderMap::new()),
             own_keepalive: None,
             connection: channels.connection(),
+            carrier: None,
             support: self.support,
             drain_mode: None,
             server: None,

@@ -28,6 +28,8 @@ pub(crate) struct ManagerOptions {
     pub(crate) reply_limit: Capacity,
     /// The keepalive interval requested on node streams.
     pub(crate) stream_keep_alive: Option<Duration>,
+    /// The interval that replaces it on direct streams, if the user has enabled pings.
+    pub(crate) direct_keep_alive: Option<Duration>,
     /// Whether node streams use the protocol of Gorums v0.7 to v0.11.
     pub(crate) is_legacy: bool,
     /// The part of the protocol that node streams announce.
@@ -58,6 +60,7 @@ impl ManagerOptions {
             max_message_size: MessageSize::new(max_message_size, Side::Client),
             reply_limit: DEFAULT_REPLY_LIMIT,
             stream_keep_alive: Some(Self::STREAM_KEEP_ALIVE),
+            direct_keep_alive: None,
             is_legacy: false,
             support: Support::Receipts,
             send_compressed: None,

@@ -9,14 +9,14 @@ use bytes::Bytes;
 use http::header::USER_AGENT;
 use http::{HeaderMap, HeaderValue, Response};
 use http_body::Frame;
-use tokio::time::{Instant, sleep, timeout_at};
+use tokio::time::{sleep, timeout};
 use tokio_util::task::AbortOnDrop;
 use tonic::Status;
 use tonic::body::Body;
 
 use super::h2_client::connect_error;
 use super::handle::ConnectionHandle;
-use crate::net::dial::{Dialled, DirectIo, Opening, Reconnector, aborted};
+use crate::net::dial::{Opening, PrefacedIo, Reconnector, aborted};
 use crate::net::direct::{self, Fields, Reader, Writer};
 use crate::net::io::{HeaderLimit, Outflow};
 use crate::rpc::{Recipient, status};
@@ -26,12 +26,20 @@ use crate::util::{Flag, Tasks};
 #[derive(Debug)]
 pub(crate) struct DirectRoute {
     pub(super) attempts: Reconnector,
+    /// The opening of the main channel, with the offer.
+    pub(super) offer: Opening,
     pub(super) authority: String,
     pub(super) recipient: Recipient,
     pub(super) user_agent: Option<HeaderValue>,
     pub(super) header_limit: HeaderLimit,
     pub(super) connect_timeout: Duration,
     pub(super) tasks: Tasks,
+}
+
+/// A connection that has switched to a direct stream. The client has not sent its head yet.
+pub(crate) struct DirectConnection {
+    pub(super) route: Arc<DirectRoute>,
+    pub(super) connection: PrefacedIo,
 }
 
 /// A direct stream whose head the server has answered. The client has sent no message yet.
@@ -43,44 +51,51 @@ pub(crate) struct AnsweredStream {
 }
 
 impl DirectRoute {
-    /// Dials a connection, sends the head of a request, and waits for that of the response.
+    /// Dials a connection that offers direct streams.
+    pub(super) async fn dial(&self) -> Result<PrefacedIo, Status> {
+        let dialled = self.attempts.connect(&self.offer).await;
+        dialled.map_err(connect_error)
+    }
+}
+
+impl DirectConnection {
+    /// Sends the head of a request, and waits for that of the response.
     pub(crate) async fn open(
-        &self,
+        self,
         path: &str,
         mut headers: HeaderMap,
         outflow: Arc<Outflow>,
     ) -> Result<(Response<AnsweredStream>, ConnectionHandle), Status> {
-        let deadline = Instant::now() + self.connect_timeout;
-        let dialled = self.attempts.connect(&Opening::direct()).await;
-        let DirectIo { connection, abort } = dialled.map_err(connect_error)?;
+        let Self { route, connection } = self;
 
-        self.recipient.add_to(&mut headers);
-        headers.extend(self.user_agent.clone().map(|value| (USER_AGENT, value)));
+        route.recipient.add_to(&mut headers);
+        headers.extend(route.user_agent.clone().map(|value| (USER_AGENT, value)));
         let head = Fields {
-            authority: self.authority.clone(),
+            authority: route.authority.clone(),
             path: path.to_owned(),
             headers,
         };
 
+        let abort = Arc::clone(connection.abort_signal());
         let handle = ConnectionHandle {
-            attempts: self.attempts.clone(),
+            attempts: route.attempts.clone(),
             abort: Arc::downgrade(&abort),
         };
-        let (reader, mut writer) = direct::split(connection, self.header_limit.bytes() as usize);
+        let max_header_bytes = route.header_limit.bytes() as usize;
+        let (reader, mut writer) = direct::split(connection.into_direct(), max_header_bytes);
         writer.report_writes(outflow);
         let mut stream = AnsweredStream {
             reader,
             writer,
             abort,
-            tasks: self.tasks.clone(),
+            tasks: route.tasks.clone(),
         };
 
-        let Ok(answer) = timeout_at(deadline, stream.exchange_heads(head)).await else {
+        let Ok(answer) = timeout(route.connect_timeout, stream.exchange_heads(head)).await else {
             handle.abort();
             return Err(Status::unavailable(format!(
-                "the node did not open a stream within {:?}{}",
-                self.connect_timeout,
-                DirectIo::HINT
+                "the node did not open a stream within {:?}; if it is running, and something between reads HTTP/2, use without_direct_streams at either end",
+                route.connect_timeout
             )));
         };
 

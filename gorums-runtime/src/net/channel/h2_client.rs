@@ -23,7 +23,7 @@ use tokio::task::JoinSet;
 use tonic::{ConnectError, Status};
 
 use super::unsent::{Unsent, WaitingStream};
-use crate::net::dial::{Opening, PrefacedIo, Reconnector};
+use crate::net::dial::{Opening, Reconnector};
 use crate::net::io::{HeaderLimit, Outflow, Window};
 use crate::rpc::status::{self, ConnectionClosed};
 use crate::rpc::{Deadline, Recipient, SendNotifier};
@@ -351,7 +351,7 @@ async fn connect(settings: H2Settings, outflow: Arc<Outflow>) -> Connected {
         connection.await
     });
 
-    let mut io: PrefacedIo = attempts.connect(&opening).await.map_err(connect_error)?;
+    let mut io = attempts.connect(&opening).await.map_err(connect_error)?;
     // Deadlines end the unary calls.
     io.tolerate_silence();
     io.report_writes(outflow);

@@ -15,9 +15,9 @@ use tokio::time::sleep;
 use tokio_stream::wrappers::WatchStream;
 
 use super::connector::Connector;
-use super::handshake::Dialled;
 use super::last_answers::Renewal;
 use super::lookup::NO_ANSWER;
+use super::opening::OpeningBytes;
 use super::options::ConnectionOptions;
 use super::preface::PrefacedIo;
 use super::resolver::Resolver;
@@ -50,8 +50,8 @@ pub(super) struct Dial {
 }
 
 /// A new connection, with the peer's address and proved identity.
-pub(super) struct Established<D> {
-    pub(super) connection: D,
+pub(super) struct Established {
+    pub(super) connection: PrefacedIo,
     pub(super) address: SocketAddr,
     pub(super) proved: ProvedIdentity,
 }
@@ -79,10 +79,10 @@ impl Stage {
     }
 
     /// Returns the timeout error for the current stage.
-    fn timed_out<D: Dialled>(&self, timeout: Duration) -> io::Error {
+    fn timed_out(&self, timeout: Duration) -> io::Error {
         let timed_out = io::ErrorKind::TimedOut;
         match self.0.load(Ordering::Relaxed) {
-            Self::PREFACE => io::Error::new(timed_out, PrefaceTimeout(timeout, D::HINT)),
+            Self::PREFACE => io::Error::new(timed_out, PrefaceTimeout(timeout)),
             Self::TLS => {
                 let why = format!("{} {timeout:?}", TlsError::NO_RESPONSE);
                 io::Error::new(timed_out, TlsError::Handshake { why })
@@ -99,9 +99,9 @@ impl Stage {
 /// The node accepted the connection but sent no preface.
 #[derive(Debug, thiserror::Error)]
 #[error(
-    "the node accepted the connection and sent nothing within {0:?}; check that its server is running, and whether it uses TLS{1}"
+    "the node accepted the connection and sent nothing within {0:?}; check that its server is running, and whether it uses TLS"
 )]
-struct PrefaceTimeout(Duration, &'static str);
+struct PrefaceTimeout(Duration);
 
 impl Dial {
     pub(super) fn new(node: &NodeAddress, options: &ConnectionOptions) -> Self {
@@ -142,19 +142,19 @@ impl Dial {
     }
 
     /// Resolves the node's name, and returns the first connection that completes the preface.
-    pub(super) async fn connect<D: Dialled>(&self, opening: &[u8]) -> io::Result<Established<D>> {
+    pub(super) async fn connect(&self, opening: &OpeningBytes) -> io::Result<Established> {
         let stage = Stage::default();
         let outcome = tokio::time::timeout(self.timeout, self.follow(opening, &stage)).await;
-        outcome.unwrap_or_else(|_| Err(stage.timed_out::<D>(self.timeout)))
+        outcome.unwrap_or_else(|_| Err(stage.timed_out(self.timeout)))
     }
 
     /// Returns whether the host at `address` reacts to a new connection within the connect timeout.
     /// A server that is draining or full reacts by refusing it.
-    pub(super) async fn is_answered(&self, address: SocketAddr, opening: &[u8]) -> bool {
+    pub(super) async fn is_answered(&self, address: SocketAddr, opening: &OpeningBytes) -> bool {
         use io::ErrorKind::{ConnectionAborted, ConnectionRefused, ConnectionReset};
 
         let stage = Stage::default();
-        let connecting = self.connect_to::<PrefacedIo>(address, opening, &stage);
+        let connecting = self.connect_to(address, opening, &stage);
         match tokio::time::timeout(self.timeout, connecting).await {
             Ok(Ok(_)) => true,
             Ok(Err(error)) => matches!(
@@ -175,11 +175,7 @@ impl Dial {
 
     /// Races the node's addresses. Starts over if a later lookup has none of them, or if they are
     /// stale and the next answer has another.
-    async fn follow<D: Dialled>(
-        &self,
-        opening: &[u8],
-        stage: &Stage,
-    ) -> io::Result<Established<D>> {
+    async fn follow(&self, opening: &OpeningBytes, stage: &Stage) -> io::Result<Established> {
         let answer = self.resolver.resolve(&self.node.address).await?;
         stage.reach(Stage::TCP);
 
@@ -203,12 +199,12 @@ impl Dial {
     }
 
     /// Races the IP addresses. Each starts when the previous one fails, or after [`ATTEMPT_DELAY`].
-    async fn race<D: Dialled>(
+    async fn race(
         &self,
         addresses: &[SocketAddr],
-        opening: &[u8],
+        opening: &OpeningBytes,
         stage: &Stage,
-    ) -> io::Result<Established<D>> {
+    ) -> io::Result<Established> {
         let has_several = addresses.len() > 1;
         let mut addresses = self.sort_addresses(addresses.to_vec()).into_iter();
         let mut racing = FuturesUnordered::new();
@@ -249,7 +245,7 @@ impl Dial {
     }
 
     /// Adopts the winner of the race.
-    fn select<D: Dialled>(&self, mut established: Established<D>) -> Established<D> {
+    fn select(&self, mut established: Established) -> Established {
         let is_demoted = Arc::default();
         if let Some(interval) = self.silence_interval {
             let connection = &mut established.connection;
@@ -295,12 +291,12 @@ impl Dial {
     }
 
     /// Connects to `address`, and performs the TLS handshake and the preface.
-    async fn connect_to<D: Dialled>(
+    async fn connect_to(
         &self,
         address: SocketAddr,
-        opening: &[u8],
+        opening: &OpeningBytes,
         stage: &Stage,
-    ) -> io::Result<Established<D>> {
+    ) -> io::Result<Established> {
         let connection = self.connector.connect(address).await?;
 
         stage.reach(Stage::TLS);
@@ -313,7 +309,7 @@ impl Dial {
 
         stage.reach(Stage::PREFACE);
         Ok(Established {
-            connection: D::handshake(connection, opening, self.keep_alive).await?,
+            connection: PrefacedIo::handshake(connection, opening, self.keep_alive).await?,
             address,
             proved,
         })

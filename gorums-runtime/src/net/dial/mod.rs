@@ -3,7 +3,6 @@
 mod backoff;
 mod connector;
 mod dialer;
-mod direct;
 mod handshake;
 mod last_answers;
 mod lookup;
@@ -18,8 +17,7 @@ mod resolver;
 pub use backoff::Backoff;
 pub(crate) use backoff::BackoffState;
 pub(crate) use connector::Connector;
-pub(crate) use direct::DirectIo;
-pub(crate) use handshake::{Dialled, aborted};
+pub(crate) use handshake::aborted;
 pub(crate) use opening::Opening;
 pub(crate) use options::{ConnectionOptions, EndpointHook};
 pub(crate) use preface::PrefacedIo;

@@ -11,12 +11,13 @@ use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, ReadBuf};
 use tokio::sync::watch;
 use tokio::task::coop::unconstrained;
 
-use super::handshake::{Dialled, aborted, closed, explain, first_byte, refused};
+use super::handshake::{aborted, closed, explain, first_byte, refused};
 use super::loss::LossGuard;
+use super::opening::OpeningBytes;
 use crate::net::flow::{Filter, Http2Io};
 use crate::net::io::{
-    BoxedConnection, BulkTransfer, Outflow, PingSettings, TransferWatch, UNPROXIED_MARKER,
-    frame_len,
+    BoxedConnection, BulkTransfer, Outflow, PingSettings, TransferWatch, frame_len,
+    has_direct_offer,
 };
 use crate::util::Flag;
 
@@ -36,6 +37,8 @@ pub(crate) struct PrefacedIo {
     preface_to_skip: usize,
     /// The bytes that were received before HTTP/2 took the connection over.
     unread: Vec<u8>,
+    /// Whether both ends have offered direct streams, so that h2 must not get the connection.
+    has_switched: bool,
     abort: Arc<Flag>,
     /// Set if the connection is dedicated to bulk transfers.
     bulk: Option<BulkTransfer>,
@@ -45,16 +48,17 @@ pub(crate) struct PrefacedIo {
     loss: Option<LossGuard>,
 }
 
-impl Dialled for PrefacedIo {
-    /// Waits for the server's SETTINGS, so that h2 learns the limit on concurrent streams before it
-    /// opens one. A stream over that limit would be refused, and could not be retried.
-    async fn handshake(
+impl PrefacedIo {
+    /// Sends the client's `opening`, and waits for the server's SETTINGS. h2 then learns the limit on
+    /// concurrent streams before it opens one. A stream over that limit would be refused, and could
+    /// not be retried.
+    pub(super) async fn handshake(
         connection: BoxedConnection,
-        opening: &[u8],
+        opening: &OpeningBytes,
         keep_alive: Option<PingSettings>,
     ) -> io::Result<Self> {
         let mut connection = Http2Io::new(connection, Filter::client(), keep_alive);
-        let first = first_byte::<Self>(&mut connection, opening).await?;
+        let first = first_byte(&mut connection, &opening.bytes).await?;
         if first != SETTINGS_FIRST_BYTE {
             return Err(refused(NotHttp2));
         }
@@ -63,14 +67,15 @@ impl Dialled for PrefacedIo {
         let mut unread = vec![first];
         while frame_len(&unread).is_none_or(|len| unread.len() < len) {
             let read = connection.read_buf(&mut unread).await;
-            if read.map_err(explain::<Self>)? == 0 {
-                return Err(closed::<Self>());
+            if read.map_err(explain)? == 0 {
+                return Err(closed());
             }
         }
 
         Ok(Self {
             connection,
-            preface_to_skip: opening.len() - UNPROXIED_MARKER.len(),
+            preface_to_skip: opening.h2_bytes,
+            has_switched: opening.offers_direct_streams && has_direct_offer(&unread),
             unread,
             abort: Arc::default(),
             bulk: None,
@@ -80,12 +85,22 @@ impl Dialled for PrefacedIo {
         })
     }
 
-    fn abort_signal(&self) -> &Arc<Flag> {
+    pub(crate) fn has_switched(&self) -> bool {
+        self.has_switched
+    }
+
+    /// Returns the bytes of a connection that [has switched](Self::has_switched).
+    pub(crate) fn into_direct(mut self) -> BoxedConnection {
+        self.connection.take_beneath()
+    }
+
+    /// Returns the signal that aborts the connection.
+    pub(crate) fn abort_signal(&self) -> &Arc<Flag> {
         &self.abort
     }
 
     /// Reads ahead to find out whether the node has closed the connection or sent a GOAWAY.
-    fn is_usable(&mut self) -> bool {
+    pub(super) fn is_usable(&mut self) -> bool {
         while self.unread.len() < MAX_READ_AHEAD_BYTES {
             match unconstrained(self.connection.read_buf(&mut self.unread)).now_or_never() {
                 Some(Ok(1..)) => {}
@@ -97,16 +112,17 @@ impl Dialled for PrefacedIo {
         !self.abort.is_set() && !self.connection.has_received_goaway()
     }
 
-    fn detect_silence(&mut self, interval: Duration, has_failed: Arc<Flag>) {
+    /// Fails the connection, and sets `has_failed`, once the node has been silent for three
+    /// intervals.
+    pub(super) fn detect_silence(&mut self, interval: Duration, has_failed: Arc<Flag>) {
         self.connection.detect_silence(interval, has_failed);
     }
 
-    fn report_loss(&mut self, guard: LossGuard) {
+    /// Holds `guard` until the connection ends.
+    pub(super) fn report_loss(&mut self, guard: LossGuard) {
         self.loss = Some(guard);
     }
-}
 
-impl PrefacedIo {
     /// Leaves it to `transfers` when silence fails the connection.
     pub(super) fn watch_transfers(&mut self, transfers: TransferWatch) {
         self.connection.watch_transfers(transfers);

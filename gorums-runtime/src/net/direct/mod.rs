@@ -1,12 +1,14 @@
 //! Direct streams: one request and its response on a connection of their own, without HTTP/2.
 //!
-//! `docs/wire.md` specifies the format. Each end sends the [`PREFACE`], a head, its messages and an
+//! `docs/wire.md` specifies the format. A connection starts as HTTP/2, and switches if both ends
+//! offer direct streams in their first SETTINGS. Each end then sends a head, its messages and an
 //! end. This module turns those into HTTP bodies and back, so the layers above run the same node
 //! stream as over HTTP/2.
 //!
 //! | | Client | Server |
 //! |---|---|---|
-//! | preface | `net/dial/direct.rs` | `server/accept/direct.rs` |
+//! | sends its offer | `net/dial/opening.rs` | `net/flow/filter.rs` |
+//! | reads the other's offer | `net/dial/preface.rs` | `server/accept/offer.rs` |
 //! | head, and the connection's life | `net/channel/direct.rs` | `server/accept/direct.rs` |
 //! | polls the [`Reader`] | the task that delivers the replies | the session |
 //! | polls the [`Writer`] | a task of its own | the connection's task |
@@ -24,12 +26,8 @@ pub(crate) use writer::Writer;
 
 use super::io::{BoxedConnection, IoBudget};
 
-/// The first bytes of both ends. No HTTP or TLS connection starts with the first of them. The line
-/// end makes an HTTP/1 server reject them at once, and the length a gRPC server, which reads 24.
-pub(crate) const PREFACE: &[u8; 24] = b"\xf0gorums direct stream1\r\n";
-
-/// Splits a connection whose prefaces have been exchanged. `max_header_bytes` limits the other
-/// end's head and trailers.
+/// Splits a connection that has switched. `max_header_bytes` limits the other end's head and
+/// trailers.
 pub(crate) fn split(connection: BoxedConnection, max_header_bytes: usize) -> (Reader, Writer) {
     let (read_half, write_half) = tokio::io::split(connection);
     let budget = IoBudget::default();

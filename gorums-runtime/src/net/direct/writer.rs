@@ -18,18 +18,18 @@ use super::fields::Fields;
 use crate::net::io::{BoxedConnection, IoBudget, Outflow, StallTimer};
 use crate::util::MAX_UNWRITTEN_BYTES;
 
-/// The limit on the chunks of one write. A body has few, because each is a batch of messages.
+/// The limit on the chunks that are taken or written at once. A body has few, because each is a
+/// batch of messages.
 const MAX_CHUNKS: usize = 8;
 
 /// A writer that sends all that a body has ready in one write.
 ///
-/// It takes nothing more until that is written, so that the other messages stay in their queue,
-/// where they can be cancelled.
+/// While the connection is blocked, it takes as much as HTTP/2 would. The other messages stay in
+/// their queue, where they can be cancelled.
 pub(crate) struct Writer {
     half: WriteHalf<BoxedConnection>,
     unwritten: VecDeque<Bytes>,
-    /// Whether all earlier chunks have left the buffer of TLS too.
-    is_flushed: bool,
+    unwritten_bytes: usize,
     budget: IoBudget,
     stall: Option<StallTimer>,
     outflow: Option<Arc<Outflow>>,
@@ -50,7 +50,7 @@ impl Writer {
         Self {
             half,
             unwritten: VecDeque::new(),
-            is_flushed: true,
+            unwritten_bytes: 0,
             budget,
             stall: None,
             outflow: None,
@@ -69,7 +69,7 @@ impl Writer {
 
     /// Sends a head or an end.
     pub(crate) async fn send_fields(&mut self, fields: Fields) -> io::Result<()> {
-        self.unwritten.push_back(fields.encode());
+        self.push(fields.encode());
         poll_fn(|cx| self.poll_written(cx)).await
     }
 
@@ -82,7 +82,7 @@ impl Writer {
             }
 
             loop {
-                if source == Source::Open && self.is_flushed {
+                if source == Source::Open {
                     source = self.take_chunks(&mut body, cx)?;
                 }
                 ready!(self.poll_written(cx))?;
@@ -109,8 +109,11 @@ impl Writer {
     /// Takes the chunks that `body` has ready.
     #[inline]
     fn take_chunks(&mut self, body: &mut Body, cx: &mut Context<'_>) -> io::Result<Source> {
-        let mut bytes = 0;
-        while bytes <= MAX_UNWRITTEN_BYTES && self.unwritten.len() < MAX_CHUNKS {
+        for _ in 0..MAX_CHUNKS {
+            if self.unwritten_bytes > MAX_UNWRITTEN_BYTES {
+                break;
+            }
+
             let Poll::Ready(frame) = Pin::new(&mut *body).poll_frame(cx) else {
                 return Ok(Source::Pending);
             };
@@ -118,24 +121,28 @@ impl Writer {
 
             let trailers = match frame.map(Frame::into_data) {
                 Some(Ok(chunk)) => {
-                    bytes += chunk.len();
-                    self.unwritten.push_back(chunk);
+                    self.push(chunk);
                     continue;
                 }
                 Some(Err(frame)) => frame.into_trailers().unwrap_or_default(),
                 None => HeaderMap::new(),
             };
-            self.unwritten.push_back(Fields::from(trailers).encode());
+            self.push(Fields::from(trailers).encode());
             return Ok(Source::Ended);
         }
         Ok(Source::Open)
+    }
+
+    #[inline]
+    fn push(&mut self, chunk: Bytes) {
+        self.unwritten_bytes += chunk.len();
+        self.unwritten.push_back(chunk);
     }
 
     /// Writes and flushes the chunks. It flushes even without any, because a TLS connection may
     /// have woken this task to report that its key was revoked.
     #[inline]
     fn poll_written(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        self.is_flushed = false;
         while !self.unwritten.is_empty() {
             let outcome = self.poll_write(cx);
             let written = ready!(self.check_stall(outcome, cx))?;
@@ -144,21 +151,20 @@ impl Writer {
             }
 
             if let Some(outflow) = &self.outflow {
-                outflow.record_write(self.unwritten.iter().map(Bytes::len).sum());
+                outflow.record_write(self.unwritten_bytes);
             }
             self.advance(written);
             self.budget.charge(cx, written);
         }
 
         let outcome = Pin::new(&mut self.half).poll_flush(cx);
-        self.is_flushed = outcome.is_ready();
         self.check_stall(outcome, cx)
     }
 
     #[inline]
     fn poll_write(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<usize>> {
         let slices = self.unwritten.iter().map(|chunk| IoSlice::new(chunk));
-        let slices: SmallVec<_, MAX_CHUNKS> = slices.collect();
+        let slices: SmallVec<_, MAX_CHUNKS> = slices.take(MAX_CHUNKS).collect();
 
         let half = Pin::new(&mut self.half);
         match &slices[..] {
@@ -171,6 +177,7 @@ impl Writer {
     /// Drops the first `bytes` of the chunks.
     #[inline]
     fn advance(&mut self, mut bytes: usize) {
+        self.unwritten_bytes -= bytes;
         while let Some(chunk) = self.unwritten.pop_front_if(|chunk| chunk.len() <= bytes) {
             bytes -= chunk.len();
         }

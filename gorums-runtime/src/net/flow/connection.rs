@@ -99,14 +99,21 @@ impl Http2Io {
         &self.budget
     }
 
-    /// Returns the connection beneath, for a server that has yet to learn the client's protocol.
+    /// Returns the connection beneath, which may yet switch to a direct stream.
     pub(crate) fn beneath(&mut self) -> &mut BoxedConnection {
         &mut self.connection
     }
 
-    /// Passes a client's first byte on to h2, after it was read from [`beneath`](Self::beneath).
-    pub(crate) fn unread_first_byte(&mut self, byte: u8) -> io::Result<()> {
-        self.filter.unread_first_byte(byte)
+    /// Gives up the connection beneath, which has switched to a direct stream.
+    pub(crate) fn take_beneath(&mut self) -> BoxedConnection {
+        std::mem::replace(&mut self.connection, Box::pin(tokio::io::empty()))
+    }
+
+    /// Passes a client's first bytes on to h2, after they were read from
+    /// [`beneath`](Self::beneath).
+    pub(crate) fn unread(&mut self, bytes: Vec<u8>) -> io::Result<()> {
+        self.record_progress();
+        self.filter.unread(bytes)
     }
 
     pub(crate) fn has_received_goaway(&self) -> bool {

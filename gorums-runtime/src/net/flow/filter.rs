@@ -11,7 +11,8 @@ use super::body::{InboundStreams, TAG_BYTES};
 use super::pacer::Pacer;
 use super::streams::{MAX_OVERRUN_BYTES, overrun};
 use crate::net::io::{
-    FrameHeader, FrameKind, HEADER_BYTES, Inserted, PREFACE, Setting, UNPROXIED_MARKER,
+    DIRECT_OFFER, FrameHeader, FrameKind, HEADER_BYTES, Inserted, PREFACE, Setting,
+    UNPROXIED_MARKER, prepend_settings,
 };
 use crate::util::MemoryBudget;
 
@@ -204,10 +205,10 @@ impl Filter {
         }
     }
 
-    /// Takes a client's first byte, which the server has read ahead of h2.
-    pub(super) fn unread_first_byte(&mut self, byte: u8) -> io::Result<()> {
-        self.read(&mut [byte])?;
-        self.input.changed.push(byte);
+    /// Takes a client's first bytes, which the server has read ahead of h2.
+    pub(super) fn unread(&mut self, mut bytes: Vec<u8>) -> io::Result<()> {
+        let unchanged = self.read(&mut bytes)?;
+        self.input.changed.splice(..0, bytes.drain(..unchanged));
         Ok(())
     }
 
@@ -396,6 +397,9 @@ impl Filter {
                     Setting::InitialWindow.replace(&mut frame, announced.window);
                     if let Some(limit) = announced.max_streams {
                         Setting::MaxConcurrentStreams.replace(&mut frame, limit);
+                    }
+                    if announced.offers_direct_streams {
+                        frame = prepend_settings(&frame, DIRECT_OFFER);
                     }
                 }
 

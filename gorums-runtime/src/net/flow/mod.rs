@@ -60,6 +60,7 @@ pub(crate) struct Announced {
     pub(crate) window: u32,
     /// The limit on concurrent streams, unless it is h2's.
     pub(crate) max_streams: Option<u32>,
+    pub(crate) offers_direct_streams: bool,
 }
 
 /// The properties of a connection that matter for the size of a window.

@@ -7,6 +7,9 @@ pub(crate) const PREFACE: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
 /// must ignore it (RFC 9113, section 6.5.2), and an HTTP/2 proxy does not forward it.
 pub(crate) const UNPROXIED_MARKER: &[u8] = &[0xf0, 0x2a, 0, 0, 0, 1];
 
+/// The parameter by which an end offers direct streams. A client puts it behind its marker.
+pub(crate) const DIRECT_OFFER: &[u8] = &[0xf0, 0x2b, 0, 0, 0, 1];
+
 /// The size of a frame header: length (3 bytes), type, flags and stream id (4 bytes).
 pub(crate) const HEADER_BYTES: usize = 9;
 
@@ -69,13 +72,28 @@ impl Setting {
 
     /// Returns the position of the value.
     fn offset(self, frame: &[u8]) -> Option<usize> {
-        let parameters = frame.get(HEADER_BYTES..frame_len(frame)?)?;
-        let (parameters, _) = parameters.as_chunks::<SETTING_BYTES>();
-        let index = parameters
-            .iter()
-            .position(|parameter| parameter.starts_with(&self.id()))?;
+        let index = parameters(frame).position(|parameter| parameter.starts_with(&self.id()))?;
         Some(HEADER_BYTES + index * SETTING_BYTES + SETTING_ID_BYTES)
     }
+}
+
+/// Returns whether the SETTINGS frame at the start of `frames` offers direct streams.
+pub(crate) fn has_direct_offer(frames: &[u8]) -> bool {
+    parameters(frames).any(|parameter| parameter == DIRECT_OFFER)
+}
+
+/// Returns a whole SETTINGS `frame` with `added` in front of its parameters.
+pub(crate) fn prepend_settings(frame: &[u8], added: &[u8]) -> Vec<u8> {
+    let others = &frame[HEADER_BYTES..];
+    let header = FrameHeader::settings(added.len() + others.len());
+    [&header.encode(), added, others].concat()
+}
+
+/// Returns the parameters of the SETTINGS frame at the start of `frames`, if that is complete.
+fn parameters(frames: &[u8]) -> impl Iterator<Item = &[u8; SETTING_BYTES]> {
+    let payload = frame_len(frames).and_then(|len| frames.get(HEADER_BYTES..len));
+    let (parameters, _) = payload.unwrap_or_default().as_chunks();
+    parameters.iter()
 }
 
 /// The header of a frame.
@@ -89,6 +107,16 @@ pub(crate) struct FrameHeader {
 }
 
 impl FrameHeader {
+    /// Creates the header of a SETTINGS frame that is no acknowledgement.
+    pub(crate) fn settings(len: usize) -> Self {
+        Self {
+            len,
+            kind: FrameKind::SETTINGS,
+            flags: 0,
+            stream: 0,
+        }
+    }
+
     /// Parses the header at the start of `bytes`, if it is complete.
     #[inline]
     pub(crate) fn parse(bytes: &[u8]) -> Option<Self> {

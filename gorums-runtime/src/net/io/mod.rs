@@ -31,8 +31,8 @@ mod transfers;
 
 pub(crate) use coop::{BulkTransfer, IoBudget, ReadShare, mark_bulk};
 pub(crate) use frames::{
-    DEFAULT_WINDOW_BYTES, FrameHeader, FrameKind, HEADER_BYTES, PREFACE, Setting, UNPROXIED_MARKER,
-    frame_len,
+    DEFAULT_WINDOW_BYTES, DIRECT_OFFER, FrameHeader, FrameKind, HEADER_BYTES, PREFACE, Setting,
+    UNPROXIED_MARKER, frame_len, has_direct_offer, prepend_settings,
 };
 pub(crate) use inserted::Inserted;
 pub(crate) use keepalive::{Heartbeat, PingSettings, Watchdog};

@@ -11,9 +11,9 @@ use bytes::Bytes;
 use http::{Request, Response, Uri};
 use http_body::Frame;
 use http_body_util::BodyExt;
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::io::{AsyncReadExt, copy, sink};
 use tokio::sync::oneshot;
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::{sleep, timeout};
 use tokio_util::task::TaskTracker;
 use tonic::Status;
 use tonic::body::Body;
@@ -22,8 +22,10 @@ use tower::ServiceExt;
 
 use super::admit::{Admit, ConnectionInfo};
 use super::limit::Ticket;
+use super::offer::Offer;
 use super::policy::{ClosePolicy, Handshake};
-use crate::net::direct::{self, Fields, PREFACE, Reader, Writer};
+use super::settings::DEFAULT_MAX_HEADER_BYTES;
+use crate::net::direct::{self, Fields, Writer};
 use crate::net::flow::LinkInfo;
 use crate::net::io::{BoxedConnection, StallTimer};
 use crate::rpc::refusal;
@@ -35,20 +37,14 @@ use crate::wire::{LANE_PATH, PATH, PROXIED, Support};
 /// The state that the direct streams of a server share.
 pub(crate) struct DirectStreams {
     pub(crate) service: Admit<Routes>,
-    pub(crate) limits: RequestLimits,
+    /// The server's window for a stream, which bounds its credit.
+    pub(crate) window: usize,
     pub(crate) max_connection_age: Duration,
     /// The tasks of the connections, which a shutdown waits for.
     pub(crate) connections: TaskTracker,
 }
 
-/// The HTTP/2 settings of a server that apply to its direct streams too.
-pub(crate) struct RequestLimits {
-    pub(super) max_header_bytes: usize,
-    /// The window of a stream, which bounds its credit.
-    pub(super) window: usize,
-}
-
-/// An accepted connection whose first byte was that of a direct stream.
+/// An accepted connection that has switched to a direct stream.
 pub(super) struct DirectConnection {
     pub(super) streams: Arc<DirectStreams>,
     pub(super) info: ConnectionInfo,
@@ -57,36 +53,44 @@ pub(super) struct DirectConnection {
     pub(super) ticket: Option<Arc<Ticket>>,
 }
 
-/// A connection after the client's head.
-struct Opened {
-    reader: Reader,
+/// A stream that the server has accepted.
+struct Accepted {
     writer: Writer,
-    head: Result<Fields, Status>,
-    /// The time from the server's preface to the head.
-    round_trip: Duration,
+    response: Response<Body>,
+    /// Receives the request body when the session has finished with it.
+    returned: oneshot::Receiver<Body>,
 }
 
 impl DirectConnection {
-    /// Serves `connection` in a new task. The `handshake` lasts until the head has arrived.
-    pub(super) fn spawn(self, connection: BoxedConnection, handshake: Handshake) {
+    /// Serves `connection` in a new task. The `handshake` lasts until the stream is accepted.
+    pub(super) fn spawn(self, connection: BoxedConnection, offer: Offer, handshake: Handshake) {
         let connections = self.streams.connections.clone();
         connections.spawn(delayable(async move {
             let closed = self.policy.closed(self.ticket.as_deref());
-            until(closed, self.serve(connection, handshake)).await;
+            until(closed, self.serve(connection, offer, handshake)).await;
         }));
     }
 
-    async fn serve(&self, connection: BoxedConnection, mut handshake: Handshake) {
+    async fn serve(&self, connection: BoxedConnection, offer: Offer, mut handshake: Handshake) {
         let aborted = poll_fn(|cx| handshake.poll_aborted(cx));
-        let Some(Ok(opened)) = until(aborted, self.open(connection)).await else {
+        let Some(Some(accepted)) = until(aborted, self.open(connection, offer)).await else {
             return;
         };
-        let Opened {
-            reader,
-            mut writer,
-            head,
-            round_trip,
-        } = opened;
+
+        let responding = respond(accepted.writer, accepted.response);
+        let exchange = self.close_after(responding, until_disconnect(accepted.returned));
+        until(self.retire(), exchange).await;
+    }
+
+    /// Reads the client's head, and starts its session. After a refusal, returns `None` once the
+    /// client has closed the connection.
+    async fn open(&self, mut connection: BoxedConnection, offer: Offer) -> Option<Accepted> {
+        let mut settings = (&mut connection).take(offer.unread_bytes as u64);
+        copy(&mut settings, &mut sink()).await.ok()?;
+
+        let (mut reader, mut writer) = direct::split(connection, DEFAULT_MAX_HEADER_BYTES as usize);
+        let head = reader.read_head().await;
+        let round_trip = offer.answered_at.elapsed();
 
         let hop = &self.info.hop;
         let stall = StallTimer::new(self.policy.stall_timeout, Arc::clone(&hop.progress));
@@ -96,7 +100,8 @@ impl DirectConnection {
             Ok(request) => request,
             Err(status) => {
                 let refusing = respond(writer, refusal::response(status));
-                return self.close_after(refusing, reader.discard()).await;
+                self.close_after(refusing, reader.discard()).await;
+                return None;
             }
         };
 
@@ -105,35 +110,18 @@ impl DirectConnection {
             body: monitor_silence(Body::new(reader), hop.silence_timeout),
             return_to: Some(return_to),
         };
-        let responding = async {
-            let service = self.streams.service.clone();
-            let Ok(response) = service.oneshot(request.map(|()| Body::new(body))).await;
-            respond(writer, response).await
-        };
+        let service = self.streams.service.clone();
+        let Ok(response) = service.oneshot(request.map(|()| Body::new(body))).await;
 
-        let exchange = self.close_after(responding, until_disconnect(returned));
-        until(self.retire(), exchange).await;
-    }
-
-    /// Exchanges the prefaces, and reads the client's head.
-    async fn open(&self, mut connection: BoxedConnection) -> io::Result<Opened> {
-        let mut preface = *PREFACE;
-        connection.read_exact(&mut preface[1..]).await?;
-        if preface != *PREFACE {
-            return Err(io::ErrorKind::InvalidData.into());
+        if response.headers().contains_key(Status::GRPC_STATUS) {
+            let refusing = respond(writer, response);
+            self.close_after(refusing, until_disconnect(returned)).await;
+            return None;
         }
-
-        connection.write_all(PREFACE).await?;
-        connection.flush().await?;
-        let answered_at = Instant::now();
-
-        let (mut reader, writer) = direct::split(connection, self.streams.limits.max_header_bytes);
-        let head = reader.read_head().await;
-        Ok(Opened {
-            reader,
+        Some(Accepted {
             writer,
-            head,
-            round_trip: answered_at.elapsed(),
+            response,
+            returned,
         })
     }
 
@@ -144,7 +132,7 @@ impl DirectConnection {
         let is_extended = Support::of(&head.headers).is_extended();
         if !is_node_stream || !is_extended || !head.headers.contains_key(PROXIED) {
             return Err(Status::unimplemented(
-                "a direct stream must be a node stream with the headers gorums-ext and gorums-proxied; if the client is gorums-rs, remove ManagerBuilder::legacy_protocol",
+                "a direct stream must be a node stream with the headers gorums-ext and gorums-proxied",
             ));
         }
 
@@ -157,7 +145,7 @@ impl DirectConnection {
 
         let mut info = self.info.clone();
         info.hop.direct_link = Some(LinkInfo {
-            window: self.streams.limits.window,
+            window: self.streams.window,
             round_trip: Some(round_trip),
         });
 

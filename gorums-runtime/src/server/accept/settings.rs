@@ -7,7 +7,6 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt, duplex};
 use tonic::service::Routes;
 use tonic::transport::Server;
 
-use super::direct::RequestLimits;
 use super::{AcceptedConnection, ClosePolicy, ServerConnection};
 use crate::net::flow::{Announced, TAG_HEADER_BYTES};
 use crate::net::io::{PREFACE, Setting, Window, frame_len};
@@ -21,7 +20,7 @@ use crate::net::io::{PREFACE, Setting, Window, frame_len};
 const MIN_ENFORCED_STREAMS: u32 = 100;
 
 /// The default limit of hyper 1 on the headers of a request.
-const DEFAULT_MAX_HEADER_BYTES: u32 = 16 * 1024;
+pub(super) const DEFAULT_MAX_HEADER_BYTES: u32 = 16 * 1024;
 
 /// More than a server writes before its first response.
 const PIPE_BYTES: usize = 1024;
@@ -29,16 +28,13 @@ const PIPE_BYTES: usize = 1024;
 /// The largest window that HTTP/2 allows.
 const MAX_WINDOW_BYTES: u32 = u32::MAX >> 1;
 
-/// Raises the limits of `transport`, and stores the former ones in `policy` for connections to
-/// announce. `window` is that of `transport`, or `None` if the user may have changed its settings.
-///
-/// Also returns the limits of direct streams, or `None` if the server must not serve them. They are
-/// recognized beneath `transport`, and so would bypass its own TLS.
+/// Raises the limits of `transport`, and returns the former ones for connections to announce.
+/// `window` is that of `transport`, or `None` if the user may have changed its settings.
 pub(crate) async fn raise_limits(
     transport: Server,
     window: Option<Window>,
-    policy: &mut ClosePolicy,
-) -> (Server, Option<RequestLimits>) {
+    policy: &ClosePolicy,
+) -> (Server, Announced) {
     // The filter sizes all windows. A connection window of h2's would fill up with the requests
     // that wait for memory.
     let mut transport = transport
@@ -47,10 +43,9 @@ pub(crate) async fn raise_limits(
 
     // The settings are known unless the user has configured `transport`.
     let frame = match window {
-        Some(_) => Some(Vec::new()),
+        Some(_) => None,
         None => first_frame(transport.clone(), policy).await,
     };
-    let accepts_plaintext = frame.is_some();
     let frame = frame.unwrap_or_default();
 
     let configured = Setting::InitialWindow
@@ -65,10 +60,6 @@ pub(crate) async fn raise_limits(
     if max_streams.is_some() {
         transport = transport.max_concurrent_streams(MIN_ENFORCED_STREAMS);
     }
-    policy.announced = Some(Announced {
-        window,
-        max_streams,
-    });
 
     let max_header_bytes = Setting::MaxHeaderListSize
         .get(&frame)
@@ -77,11 +68,12 @@ pub(crate) async fn raise_limits(
         .http2_max_header_list_size(max_header_bytes.saturating_add(TAG_HEADER_BYTES))
         .initial_stream_window_size(MAX_WINDOW_BYTES);
 
-    let limits = RequestLimits {
-        max_header_bytes: max_header_bytes as usize,
-        window: window as usize,
+    let announced = Announced {
+        window,
+        max_streams,
+        offers_direct_streams: false,
     };
-    (transport, accepts_plaintext.then_some(limits))
+    (transport, announced)
 }
 
 /// Returns the SETTINGS frame of `transport`, or `None` if it requires TLS. tonic 0.14 does not

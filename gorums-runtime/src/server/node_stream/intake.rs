@@ -5,6 +5,7 @@ use std::task::Context;
 
 use super::backlog::Backlog;
 use super::credit::Grantor;
+use super::signals::UnreadLimit;
 use crate::observe::telemetry;
 use crate::util::{ByteBudget, CapacityWait, Reservation};
 use crate::wire::{Grant, REQUEST_COST_BYTES};
@@ -15,6 +16,8 @@ use crate::wire::{Grant, REQUEST_COST_BYTES};
 pub(super) struct Intake {
     /// `None` if the client does not use credit.
     pub(super) credit: Option<Grantor>,
+    /// Set for a direct stream.
+    pub(super) unread_limit: Option<UnreadLimit>,
     /// Charges the backlog, the current handler's request and a partly received one to the server's
     /// memory budget. Released handlers charge their requests to the same account.
     memory: Reservation,
@@ -31,6 +34,7 @@ impl Intake {
     ) -> Self {
         Self {
             credit,
+            unread_limit: None,
             max_message_bytes,
             memory: Reservation::new(account, 0),
             memory_freed: CapacityWait::default(),

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::task::{self, Poll, ready};
 
 use futures::future::BoxFuture;
+use tokio::time::Instant;
 use tonic::Status;
 
 use super::backlog::Backlog;
@@ -408,6 +409,19 @@ impl Scheduler {
             return false;
         }
         self.intake.has_room(&mut self.backlog, cx)
+    }
+
+    /// Returns an error if the stream must end, because it has been unread since `received_at`.
+    pub(super) fn poll_unread(
+        &mut self,
+        received_at: Instant,
+        cx: &mut task::Context<'_>,
+    ) -> Poll<Status> {
+        match &mut self.intake.unread_limit {
+            // After the half-close, the connection's task reads on.
+            Some(limit) if !self.state.is_half_closed() => limit.poll(received_at, cx),
+            _ => Poll::Pending,
+        }
     }
 
     /// Returns whether another handler may start. The [module](super) explains each condition.

@@ -24,7 +24,7 @@ use super::keepalive::KeepAlive;
 use super::ordering::{ClientName, NamedClients, StreamEntry, StreamName};
 use super::response_body::{Outgoing, StreamResponse};
 use super::session::Session;
-use super::signals::{Signals, monitor_silence};
+use super::signals::{Signals, UnreadLimit, monitor_silence};
 use super::slot::StreamHandler;
 use crate::client::node_stream::{ReverseServer, ReverseSession, ReverseStream};
 use crate::net::flow::LinkInfo;
@@ -155,7 +155,8 @@ impl NodeStreams {
         let is_reverse = head.extensions.remove::<Reverse>().is_some();
         let extended = requested.support.is_extended();
         let ageing = Ageing::new(hop.as_ref(), extended, requested.may_be_proxied);
-        let intake = self.intake(requested.support, head.extensions.remove());
+        let mut intake = self.intake(requested.support, head.extensions.remove());
+        intake.unread_limit = hop.as_ref().and_then(UnreadLimit::new);
 
         let signals = hop
             .as_ref()

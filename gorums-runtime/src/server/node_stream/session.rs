@@ -335,7 +335,7 @@ impl Session {
             if !scheduler.can_read(requests.partial_bytes(), cx) {
                 requests.forget_last();
                 scheduler.release_ordering();
-                return Poll::Pending;
+                return scheduler.poll_unread(requests.received_at(), cx).map(Err);
             }
 
             let received_at = requests.received_at();

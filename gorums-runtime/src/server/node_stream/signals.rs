@@ -86,6 +86,27 @@ pub(crate) fn monitor_silence(body: Body, timeout: Option<Duration>) -> Body {
     }
 }
 
+/// A timeout for a direct stream that the session refuses to read. Nothing else reads its
+/// connection, so the server could not tell whether the client is alive.
+pub(super) struct UnreadLimit(SilenceTimer);
+
+impl UnreadLimit {
+    /// Returns `None` unless the stream is direct, and has a timeout.
+    pub(super) fn new(hop: &Hop) -> Option<Self> {
+        let timeout = hop.direct_link.and(hop.silence_timeout)?;
+        Some(Self(SilenceTimer::new(interval(timeout))))
+    }
+
+    /// Returns an error once the timeout has passed since the last read, at `received_at`.
+    pub(super) fn poll(&mut self, received_at: Instant, cx: &mut Context<'_>) -> Poll<Status> {
+        ready!(self.0.poll(received_at, cx));
+        Poll::Ready(Status::aborted(format!(
+            "the client has exceeded its credit, and the server had no room to read on for {:?}",
+            self.0.timeout()
+        )))
+    }
+}
+
 fn interval(timeout: Duration) -> Duration {
     (timeout / KEEPALIVES_PER_TIMEOUT).max(MIN_CLIENT_KEEP_ALIVE)
 }

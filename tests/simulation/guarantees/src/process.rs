@@ -303,7 +303,8 @@ impl Setup<'_> {
         if self.world.has(Feature::StaleAddresses) {
             builder = builder.use_stale_addresses();
         }
-        if self.world.has(Feature::SmallWindows) {
+        // A client's window would keep its streams on HTTP/2.
+        if self.world.has(Feature::SmallWindows) && !self.world.has(Feature::DirectStreams) {
             builder = builder.window_size(self.limit(16) << 16);
         }
         if self.world.has(Feature::Compression) {
@@ -315,8 +316,8 @@ impl Setup<'_> {
         if self.world.has(Feature::LegacyProtocol) {
             builder = builder.legacy_protocol();
         }
-        if self.world.has(Feature::DirectStreams) {
-            builder = builder.direct_streams();
+        if !self.world.has(Feature::DirectStreams) {
+            builder = builder.without_direct_streams();
         }
         if !self.world.has(Feature::Credit) {
             builder = without_credit(builder);
@@ -363,7 +364,7 @@ impl Setup<'_> {
         let mut server = Server::new(self.router()).grace(scenario.grace());
         if scenario.has(Feature::ConnectionAgeing) {
             let age = Duration::from_millis(self.world.rng().u64(scenario.connection_age_millis()));
-            // `configure` also hands the windows and the keepalive over to tonic. It does not reach
+            // `configure` also hands the windows and the keepalive over to tonic. It rules out
             // direct streams.
             server = match age.as_millis() % 2 {
                 0 => server.max_connection_age(age),

@@ -170,6 +170,7 @@ fn check_server(used_bytes: u32, steps: &[Step<'_>]) {
         let announced = Announced {
             window: ANNOUNCED,
             max_streams: None,
+            offers_direct_streams: false,
         };
 
         let mut filter = Filter::server(&memory, InboundStreams::new(&memory), Some(announced));
