@@ -15,8 +15,9 @@
 //! | `Window`, long link | like `Unread`, up to 256 − all windows | 128 | 64 |
 //! | `Window`, short link | like `Unread`, up to 64 − all windows | 32 | 64 |
 //! | `Grants` | like `Unread`, up to 128 − all grants | 64 | 64 |
+//! | `Cache` | like `Unread`, up to 16 − all caches | 8 | 16 |
 //!
-//! The last column assumes no windows or grants. No threshold makes an account full below 256 KiB.
+//! The last column assumes no windows, grants or caches. No threshold makes an account full below 256 KiB.
 //! A waiter checks again when its own account shrinks, and with every 4 MiB that others free.
 
 use std::sync::Arc;
@@ -51,10 +52,11 @@ const REQUESTS_FACTOR: usize = 2;
 /// requests that handlers need.
 const OTHERS_DIVISOR: usize = 2;
 
-/// The fractions of the budget for all windows and for all grants. [`Purpose`] has the reasons.
+/// The fractions of the budget for all windows, grants and caches. [`Purpose`] has the reasons.
 const LONG_WINDOWS_DIVISOR: usize = 4;
 const SHORT_WINDOWS_DIVISOR: usize = 16;
 const GRANTS_DIVISOR: usize = 8;
+const CACHES_DIVISOR: usize = 64;
 
 /// A window starts at this fraction of the budget, within these bounds. Each connection gets that
 /// much without a charge, so the fraction must be tiny.
@@ -96,6 +98,8 @@ pub(crate) struct MemoryBudget {
     /// The parts of `used` that are promised to senders, and not yet received.
     windows: AtomicUsize,
     grants: AtomicUsize,
+    /// The part of `used` that only saves time.
+    caches: AtomicUsize,
     /// Notified whenever usage has fallen by another step; see [`WAKE_STEP_DIVISOR`].
     freed: Notify,
     warnings: Mutex<WarningLimit>,
@@ -116,6 +120,8 @@ pub(crate) enum Purpose {
     /// The windows of throttled streams. An idle stream keeps its own for ever, so they have a
     /// small part of the budget to themselves.
     Grants,
+    /// Data that only saves time. An idle stream keeps its own for ever too.
+    Cache,
 }
 
 impl MemoryBudget {
@@ -125,6 +131,7 @@ impl MemoryBudget {
             used: AtomicUsize::new(0),
             windows: AtomicUsize::new(0),
             grants: AtomicUsize::new(0),
+            caches: AtomicUsize::new(0),
             freed: Notify::new(),
             warnings: Mutex::default(),
         }
@@ -181,6 +188,7 @@ impl MemoryBudget {
                 for_unread.min(self.unpromised(&self.windows, SHORT_WINDOWS_DIVISOR))
             }
             Purpose::Grants => for_unread.min(self.unpromised(&self.grants, GRANTS_DIVISOR)),
+            Purpose::Cache => for_unread.min(self.unpromised(&self.caches, CACHES_DIVISOR)),
         }
     }
 
@@ -207,6 +215,7 @@ impl MemoryBudget {
         match purpose {
             Purpose::Window { .. } => Some(&self.windows),
             Purpose::Grants => Some(&self.grants),
+            Purpose::Cache => Some(&self.caches),
             Purpose::Requests | Purpose::Unread | Purpose::Replies => None,
         }
     }

@@ -46,10 +46,10 @@ pub(crate) struct MergedMetadata {
 }
 
 impl MetadataCache {
-    /// Creates a cache that keeps several maps while `memory` is plentiful, and charges them to it.
+    /// Creates a cache that keeps several maps if `memory` has room, and charges them to it.
     pub(crate) fn new(memory: &Arc<MemoryBudget>) -> Self {
         Self(Mutex::new(KeptMaps {
-            reservation: Some(Reservation::new(&memory.account(Purpose::Unread), 0)),
+            reservation: Some(Reservation::new(&memory.account(Purpose::Cache), 0)),
             ..KeptMaps::default()
         }))
     }
@@ -94,8 +94,7 @@ impl KeptMaps {
     /// Adds the `latest` map, and forgets the older ones for which there is no room.
     fn push(&mut self, latest: Arc<MergedMetadata>) {
         let account = self.reservation.as_ref().map(Reservation::budget);
-        let has_plenty = account.is_some_and(|account| account.has_plenty());
-        let max_bytes = if has_plenty { MAX_KEPT_BYTES } else { 0 };
+        let max_bytes = account.map_or(0, |account| account.max_bytes().min(MAX_KEPT_BYTES));
 
         self.bytes += latest.bytes();
         while let Some(oldest) = self.maps.pop_front_if(|_| self.bytes > max_bytes) {
@@ -222,20 +221,23 @@ mod tests {
     }
 
     #[test]
-    fn kept_maps_are_bounded_and_charged() {
-        let memory = Arc::new(MemoryBudget::new(4 * MAX_KEPT_BYTES + MAX_KEPT_BYTES / 2));
-        let others = memory.account(Purpose::Requests);
-        let cache = MetadataCache::new(&memory);
+    fn kept_maps_are_bounded_for_each_stream_and_for_all_together() {
+        const MIB: usize = 1 << 20;
+        let memory = Arc::new(MemoryBudget::new(128 * MIB));
+        let requests = memory.account(Purpose::Requests);
+        let room_before = requests.max_bytes();
 
-        drop(concurrent_calls(&cache, 5000));
-        assert!((MAX_KEPT_BYTES / 2..=MAX_KEPT_BYTES).contains(&cache.0.lock().bytes));
+        let caches = [(); 20].map(|()| MetadataCache::new(&memory));
+        for cache in &caches {
+            drop(concurrent_calls(cache, 2000));
+        }
 
-        // Only together with the maps do these requests make the memory scarce.
-        let _requests = Reservation::new(&others, MAX_KEPT_BYTES / 2);
-        assert!(!others.has_plenty());
+        let sizes = caches.each_ref().map(|cache| cache.0.lock().bytes);
+        assert!((MAX_KEPT_BYTES / 2..=MAX_KEPT_BYTES).contains(&sizes[0]));
+        assert!(sizes.iter().sum::<usize>() < 4 * MIB, "{sizes:?}");
+        assert!(requests.max_bytes() < room_before - MIB);
 
-        drop(concurrent_calls(&cache, 1));
-        assert_eq!(cache.0.lock().maps.len(), 1);
-        assert!(others.has_plenty());
+        drop(caches);
+        assert_eq!(requests.max_bytes(), room_before);
     }
 }
