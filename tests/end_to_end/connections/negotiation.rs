@@ -5,6 +5,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use gorums_runtime::server::{Clients, Router};
 use gorums_runtime::testing::{Link, Servers};
 use gorums_runtime::{Carrier, Manager, ManagerBuilder, NodeId, Server, Transport};
 use tests::authority::Authority;
@@ -19,6 +20,8 @@ use tonic::transport::ServerTlsConfig;
 
 const SERVER: NodeId = NodeId::new(1);
 const ROUND_TRIP: Duration = Duration::from_millis(100);
+
+type ClientOption = fn(ManagerBuilder) -> ManagerBuilder;
 
 /// An address whose server can be replaced.
 #[derive(Clone)]
@@ -110,7 +113,7 @@ async fn streams_are_direct_unless_an_option_needs_http2() {
         assert_eq!(carrier, Some(expected), "server {index}");
     }
 
-    let clients: [(fn(ManagerBuilder) -> ManagerBuilder, _); 6] = [
+    let clients: [(ClientOption, _); 6] = [
         (ManagerBuilder::keep_connected, Carrier::Direct),
         (|client| client.keep_alive(SECOND, SECOND), Carrier::Direct),
         (ManagerBuilder::without_direct_streams, Carrier::Http2),
@@ -143,7 +146,7 @@ async fn tonic_server_gets_http2_on_the_first_connection() {
 #[tokio::test(start_paused = true)]
 async fn refused_streams_share_a_connection_that_has_stayed_http2() {
     let network = Network::new(Transport::NodeStream);
-    network.serve_with_tonic(1, gorums_runtime::server::Router::new());
+    network.serve_with_tonic(1, Router::new());
     let manager = network.manager(1).connect_lazy().await.expect("valid");
     let node = CourierNode::new(manager.node(SERVER).expect("a node"));
 
@@ -239,4 +242,41 @@ async fn status_names_the_carrier() {
         let table = manager.status().to_string();
         assert!(table.contains(name), "{table}");
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn no_server_can_call_a_client_whose_connect_fails() {
+    let network = Network::new(Transport::NodeStream);
+    let clients = Clients::new();
+    network.serve_with(1, server().clients(clients.clone()));
+    network.silence(2);
+
+    let builder = network.manager(2).serve(Courier::default().router());
+    let connecting = tokio::spawn(builder.connect());
+    while !connecting.is_finished() {
+        assert_eq!(clients.configuration().nodes().count(), 0);
+        sleep(100 * MS).await;
+    }
+    assert!(connecting.await.expect("no panic").is_err());
+}
+
+#[tokio::test(start_paused = true)]
+async fn connect_dials_again_if_another_node_outlasts_the_handshake_timeout() {
+    let network = Network::new(Transport::NodeStream);
+    network.serve_with(1, server());
+    network.serve_with(2, server());
+
+    let builder = network.manager(2).connect_timeout(60 * SECOND);
+    let builder = builder.connector(move |address| {
+        let network = network.clone();
+        async move {
+            if address.to_string() == Network::address(2) {
+                sleep(2 * Server::DEFAULT_HANDSHAKE_TIMEOUT).await;
+            }
+            network.connect(address).await
+        }
+    });
+
+    let manager = builder.connect().await.expect("both are up");
+    assert_eq!(call(&manager).await, Some(Carrier::Direct));
 }

@@ -285,6 +285,12 @@ impl Dialer {
                 failed,
             });
         }
+
+        // A server may call a client as soon as its stream is open, so that must not happen before
+        // the manager is sure to exist. Nodes that keep connected open theirs when they join it.
+        if !self.shared.keep_connected {
+            join_all(nodes.iter().map(open_direct_stream)).await;
+        }
         Ok(nodes)
     }
 
@@ -295,15 +301,7 @@ impl Dialer {
 
         let connecting = destination.endpoint.connect(self.shared.transport);
         let channels = connecting.await.map_err(failed)?;
-        let awaits_stream = channels.awaits_stream();
-        let node = self.node(destination, channels);
-
-        // A refusal of the stream fails only the calls, as over HTTP/2.
-        if awaits_stream {
-            node.track_connectivity();
-            node.stream().connect().await;
-        }
-        Ok(node)
+        Ok(self.node(destination, channels))
     }
 
     /// Returns a node that connects on its first call.
@@ -332,6 +330,15 @@ impl Dialer {
         let first_ipv4 = resolved.iter().find(|socket| socket.is_ipv4());
         let preferred = first_ipv4.or(resolved.first()).copied();
         preferred.ok_or_else(|| io::ErrorKind::NotFound.into())
+    }
+}
+
+/// Opens the stream of a connection that has switched, before the server's handshake timeout. A
+/// refusal fails only the calls, as over HTTP/2.
+async fn open_direct_stream(node: &Node) {
+    if node.channels().awaits_stream() {
+        node.track_connectivity();
+        node.stream().connect().await;
     }
 }
 

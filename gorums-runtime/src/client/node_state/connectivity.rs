@@ -21,8 +21,9 @@ use crate::util::{debug_fields, debug_is_text};
 /// A node is connected while its [node stream](crate::Transport::NodeStream) is open. Go servers do
 /// not confirm a stream until their first reply, so they count as connected after 250 ms. A manager
 /// opens the stream on the first call, or immediately with
-/// [`keep_connected`](crate::ManagerBuilder::keep_connected). Connectivity does not affect
-/// membership: a configuration also contains its disconnected nodes.
+/// [`keep_connected`](crate::ManagerBuilder::keep_connected).
+/// [`connect`](crate::ManagerBuilder::connect) opens it too, if it is direct. Connectivity does not
+/// affect membership: a configuration also contains its disconnected nodes.
 ///
 /// This handle is cheap to clone, reflects added and removed nodes, and does not keep nodes
 /// connected.

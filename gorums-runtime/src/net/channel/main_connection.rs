@@ -35,8 +35,11 @@ impl MainConnection {
         kept.as_ref().is_some_and(PrefacedIo::has_switched)
     }
 
-    pub(super) fn take_kept(&self) -> Option<PrefacedIo> {
-        self.kept.lock().take()
+    /// Takes the kept connection if it has switched. Its server may have closed it while other
+    /// nodes were connecting.
+    pub(super) fn take_switched(&self) -> Option<PrefacedIo> {
+        let mut switched = self.kept.lock().take_if(|kept| kept.has_switched())?;
+        switched.is_usable().then_some(switched)
     }
 
     /// Returns the channel's next connection: the kept one, or else a new one without an offer.

@@ -100,7 +100,7 @@ impl PrefacedIo {
     }
 
     /// Reads ahead to find out whether the node has closed the connection or sent a GOAWAY.
-    pub(super) fn is_usable(&mut self) -> bool {
+    pub(crate) fn is_usable(&mut self) -> bool {
         while self.unread.len() < MAX_READ_AHEAD_BYTES {
             match unconstrained(self.connection.read_buf(&mut self.unread)).now_or_never() {
                 Some(Ok(1..)) => {}
