@@ -20,7 +20,11 @@ pub async fn send_direct(node: Node, request: Request<Body>) -> Result<Response<
         return Err(Status::unimplemented("the connection has stayed HTTP/2"));
     };
 
-    let (head, body) = request.into_parts();
+    let (mut head, body) = request.into_parts();
+    for (name, value) in &node.manager_options().metadata {
+        head.headers.entry(name).or_insert_with(|| value.clone());
+    }
+
     let outflow = node.channels().outflow();
     let (response, _) = connection
         .open(head.uri.path(), head.headers, outflow)

@@ -2,10 +2,11 @@
 
 use std::time::Duration;
 
+use futures::StreamExt;
 use futures::future::{join_all, try_join_all};
 use gorums_runtime::codegen::ProstCodec;
 use gorums_runtime::server::{RunningServer, StreamLimits};
-use gorums_runtime::{Manager, NodeChannel, NodeId, Server, Transport};
+use gorums_runtime::{Manager, Node, NodeId, Server, Transport};
 use prost::Message;
 use tests::courier::Host;
 use tests::member::{members, register};
@@ -21,6 +22,9 @@ use tests::wire::StreamMessage;
 use tests::{settle, soon};
 use tonic::codegen::http::uri::PathAndQuery;
 use tonic::{Code, Status, Streaming};
+use tower::util::BoxService;
+
+use crate::wire::raw_client::direct_channel;
 
 const MIB: usize = 1024 * 1024;
 
@@ -36,7 +40,7 @@ fn sized(number: u64, size: usize) -> Request {
 /// Opens a raw node stream and requests replies of `size` bytes, which stay unread until the test
 /// reads them. If `half_closed`, the request stream then ends.
 async fn unread(
-    channel: NodeChannel,
+    node: Node,
     requests: impl IntoIterator<Item = u64, IntoIter: Send + 'static>,
     size: usize,
     half_closed: bool,
@@ -44,7 +48,7 @@ async fn unread(
     let request = move |number| sized(number, size);
     unread_of(
         "numbered.Numbered.Call",
-        channel,
+        node,
         requests,
         request,
         half_closed,
@@ -55,7 +59,7 @@ async fn unread(
 /// Like [`unread`], for any method. `request` builds each request from its number.
 async fn unread_of<M: Message>(
     method: &'static str,
-    channel: NodeChannel,
+    node: Node,
     requests: impl IntoIterator<Item = u64, IntoIter: Send + 'static>,
     request: impl Fn(u64) -> M + Send + 'static,
     half_closed: bool,
@@ -64,21 +68,18 @@ async fn unread_of<M: Message>(
         .into_iter()
         .map(move |number| StreamMessage::call(number, method, &request(number)));
     let requests = futures::stream::iter(requests);
+    let rest = futures::stream::pending().take(usize::from(!half_closed));
+    let request = tonic::Request::new(requests.chain(rest));
+
+    let channel = match tests::has_direct_streams() {
+        true => BoxService::new(direct_channel(node)),
+        false => BoxService::new(node.channel()),
+    };
     let mut grpc = tonic::client::Grpc::new(channel);
     grpc.ready().await.expect("connected");
     let path = PathAndQuery::from_static("/stream.Gorums/NodeStream");
     let codec = ProstCodec::<StreamMessage, StreamMessage>::default();
-    let replies = if half_closed {
-        grpc.streaming(tonic::Request::new(requests), path, codec)
-            .await
-    } else {
-        let open = futures::StreamExt::chain(requests, futures::stream::pending());
-        grpc.streaming(tonic::Request::new(open), path, codec).await
-    };
-    replies.map(|replies| {
-        let replies: Streaming<StreamMessage> = replies.into_inner();
-        replies
-    })
+    Ok(grpc.streaming(request, path, codec).await?.into_inner())
 }
 
 /// Reads the remaining replies and the final status of a stream.
@@ -93,12 +94,11 @@ async fn read(replies: &mut Streaming<StreamMessage>) -> (Vec<StreamMessage>, St
     }
 }
 
-/// The connection to the first replica in memory.
-async fn channel(cluster: &Cluster) -> NodeChannel {
+/// The first replica in memory.
+async fn first_node(cluster: &Cluster) -> Node {
     let numbered = cluster.numbered(1).await;
-    let configuration = numbered.configuration();
-    let node = configuration.nodes().next().expect("a node");
-    node.channel()
+    let mut nodes = numbered.configuration().nodes();
+    nodes.next().expect("a node")
 }
 
 /// A server of one replica over TCP.
@@ -110,11 +110,11 @@ async fn serve(cluster: &Cluster, limits: StreamLimits) -> RunningServer {
     server.expect("a free port").start()
 }
 
-async fn connect(server: &RunningServer) -> NodeChannel {
+async fn connect(server: &RunningServer) -> Node {
     // An eager manager would open a stream of its own.
     let builder = Manager::builder().address(server.address().to_string());
     let manager = builder.connect_lazy().await.expect("an address");
-    manager.nodes().next().expect("a node").channel()
+    manager.nodes().next().expect("a node")
 }
 
 async fn numbered(server: &RunningServer) -> NumberedConfiguration<Count> {
@@ -131,7 +131,7 @@ async fn numbered(server: &RunningServer) -> NumberedConfiguration<Count> {
 async fn unread_replies_pause_dispatch_without_loss() {
     let mut cluster = Cluster::start(0);
     cluster.serve(1, StreamLimits::new().replies(16, 8 * MIB));
-    let mut replies = unread(channel(&cluster).await, 1..=40, MIB, true)
+    let mut replies = unread(first_node(&cluster).await, 1..=40, MIB, true)
         .await
         .expect("a stream");
     settle().await;
@@ -147,7 +147,7 @@ async fn unread_small_replies_are_bounded_by_count() {
     let mut cluster = Cluster::start(0);
     cluster.serve(1, StreamLimits::new().replies(16, usize::MAX));
     // The replies first fill the client's 2 MiB window.
-    let _replies = unread(channel(&cluster).await, 1..=10_000, 1024, false)
+    let _replies = unread(first_node(&cluster).await, 1..=10_000, 1024, false)
         .await
         .expect("a stream");
     settle().await;
@@ -161,8 +161,8 @@ async fn stalled_stream_is_closed_after_the_stall_timeout() {
     for half_closed in [false, true] {
         let cluster = Cluster::start(0);
         cluster.serve(1, StreamLimits::new().stall_timeout(timeout));
-        let channel = channel(&cluster).await;
-        let mut replies = unread(channel, 1..=30, MIB, half_closed)
+        let node = first_node(&cluster).await;
+        let mut replies = unread(node, 1..=30, MIB, half_closed)
             .await
             .expect("a stream");
         tokio::time::sleep(2 * timeout).await;
@@ -180,9 +180,9 @@ async fn unread_replies_of_a_removed_member_are_freed() {
     let state = state(&"a".repeat(MIB), 1);
     node.write_no_qc(state).await.expect("a reply");
     let node = systems.system(two).configuration().node(one);
-    let channel = node.expect("a member").channel();
+    let node = node.expect("a member");
     let method = "register.Register.ReadAgreed";
-    let replies = unread_of(method, channel, 1..=30, |_| ReadRequest {}, false).await;
+    let replies = unread_of(method, node, 1..=30, |_| ReadRequest {}, false).await;
     let mut replies = replies.expect("a stream");
     // The first replies are on their way.
     settle().await;
@@ -198,7 +198,7 @@ async fn a_client_that_reads_slowly_keeps_its_stream() {
     let timeout = Duration::from_secs(7);
     let cluster = Cluster::start(0);
     cluster.serve(1, StreamLimits::new().stall_timeout(timeout));
-    let mut replies = unread(channel(&cluster).await, 1..=30, MIB, true)
+    let mut replies = unread(first_node(&cluster).await, 1..=30, MIB, true)
         .await
         .expect("a stream");
     for _ in 1..=30 {
@@ -230,8 +230,8 @@ async fn stream_counts_towards_the_limit_until_its_replies_are_read() {
     let mut first = unread(connect(&server).await, 1..=8, MIB, true)
         .await
         .expect("a stream");
-    let channel = connect(&server).await;
-    let refused = unread(channel.clone(), [2], 1, true).await;
+    let node = connect(&server).await;
+    let refused = unread(node.clone(), [2], 1, true).await;
     let status = refused.expect_err("one too many");
     assert_eq!(status.code(), Code::ResourceExhausted);
     assert_eq!(
@@ -241,7 +241,7 @@ async fn stream_counts_towards_the_limit_until_its_replies_are_read() {
             .len(),
         8
     );
-    let again = async { while unread(channel.clone(), [3], 1, true).await.is_err() {} };
+    let again = async { while unread(node.clone(), [3], 1, true).await.is_err() {} };
     soon("capacity for another stream", again).await;
 }
 
@@ -276,7 +276,7 @@ async fn handlers_wait_at_the_peer_budget() {
     let mut cluster = Cluster::start(0);
     let limits = StreamLimits::new().peer_reply_bytes(4 * MIB);
     cluster.serve(1, limits);
-    let mut replies = unread(channel(&cluster).await, 1..=10, 3 * MIB, true)
+    let mut replies = unread(first_node(&cluster).await, 1..=10, 3 * MIB, true)
         .await
         .expect("a stream");
     settle().await;
@@ -295,8 +295,8 @@ async fn unexpectedly_large_replies_beyond_the_memory_budget_fail_only_their_cal
         wish: Wish::Release.into(),
         ..sized(number, 3 * MIB)
     };
-    let channel = channel(&cluster).await;
-    let replies = unread_of("numbered.Numbered.Call", channel, 1..=10, request, true);
+    let node = first_node(&cluster).await;
+    let replies = unread_of("numbered.Numbered.Call", node, 1..=10, request, true);
     let mut replies = replies.await.expect("a stream");
     settle().await;
     cluster.gate.open();
@@ -319,11 +319,7 @@ async fn large_replies_are_delivered_singly_and_concurrently() {
         assert_eq!(reply.expect("a reply").padding.len(), 20 * MIB);
     }
     let watched = numbered.watch(sized(ONE_LARGE_REPLY, 70 * MIB));
-    let replies: Vec<_> = soon(
-        "all replies",
-        futures::StreamExt::collect(watched.responses()),
-    )
-    .await;
+    let replies: Vec<_> = soon("all replies", watched.responses().collect()).await;
     let sizes = replies
         .into_iter()
         .map(|(_, reply)| reply.map(|reply| reply.padding.len()));
@@ -339,7 +335,7 @@ async fn stalled_grpc_response_is_dropped_after_the_stall_timeout() {
     let timeout = Duration::from_secs(7);
     let cluster = Cluster::start(0);
     cluster.serve(1, StreamLimits::new().stall_timeout(timeout));
-    let mut client = NumberedClient::new(channel(&cluster).await);
+    let mut client = NumberedClient::new(first_node(&cluster).await.channel());
     // Use one large reply, because many small unread frames would exceed h2's limit at the client.
     let streamed = sized(ONE_LARGE_REPLY, 2 * MIB);
     let replies = client.watch(streamed).await.expect("a response");
@@ -396,7 +392,7 @@ async fn node_stream_stall_is_detected_for_any_reply_size() {
         let numbered = connect_to(builder, Count(1)).await;
         let configuration = numbered.configuration();
         let channel = configuration.nodes().next().expect("a node").channel();
-        let replies = unread(channel, 1..=replies, size, false).await;
+        let replies = unread(node, 1..=replies, size, false).await;
         let mut replies = replies.expect("a stream");
         tokio::time::sleep(2 * timeout).await;
         let (_, end) = soon("the end of the replies", read(&mut replies)).await;

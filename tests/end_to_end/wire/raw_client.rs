@@ -11,6 +11,8 @@ use futures::{Stream, StreamExt, TryStreamExt};
 use gorums_runtime::simulation::send_direct;
 use gorums_runtime::testing::Replicas;
 use gorums_runtime::{Node, NodeId};
+use http_body::Frame;
+use http_body_util::{BodyExt, StreamBody};
 use prost::bytes::Bytes;
 use tests::{SECOND, soon};
 use tokio::sync::mpsc;
@@ -20,7 +22,7 @@ use tonic::body::Body;
 use tonic::client::Grpc;
 use tonic::codegen::http::uri::PathAndQuery;
 use tonic::codegen::{Service, http};
-use tonic::metadata::{MetadataKey, MetadataMap, MetadataValue};
+use tonic::metadata::{MetadataKey, MetadataMap};
 use tonic::{Request, Response, Status};
 use tower::service_fn;
 
@@ -148,14 +150,9 @@ where
     Ok(response.map(StreamExt::boxed))
 }
 
-/// Opens a direct stream. Adds the keepalives that it needs, and hides the GOAWAY notice.
+/// Opens a direct stream, and hides its GOAWAY notice.
 async fn open_direct(node: Node, request: Requests) -> Result<Replies, Status> {
-    let mut request = request.map(with_keepalives);
-    let proxied = MetadataValue::from_static("1");
-    request.metadata_mut().insert("gorums-proxied", proxied);
-
-    let channel = service_fn(|request| send_direct(node.clone(), request));
-    let response = open_on(channel, request).await?;
+    let response = open_on(direct_channel(node), request).await?;
 
     let notice = Message::default().entry("gorums-goaway", "").bytes();
     Ok(response.map(|replies| {
@@ -164,12 +161,30 @@ async fn open_direct(node: Node, request: Requests) -> Result<Replies, Status> {
     }))
 }
 
-/// Sends a keepalive whenever `requests` has been idle for a second.
-fn with_keepalives(requests: BoxStream<'static, Bytes>) -> BoxStream<'static, Bytes> {
-    let messages = unfold(requests, async |mut requests| {
-        let keepalive = || Message::default().entry("gorums-keep-alive", "0").bytes();
-        let next = timeout(SECOND, requests.next()).await;
-        Some((next.unwrap_or_else(|_| Some(keepalive()))?, requests))
+/// Returns a channel that sends each request as a direct stream, with the headers and keepalives that
+/// this needs.
+pub(crate) fn direct_channel(
+    node: Node,
+) -> impl Service<http::Request<Body>, Response = http::Response<Body>, Error = Status, Future: Send>
+{
+    service_fn(move |mut request: http::Request<Body>| {
+        for name in ["gorums-ext", "gorums-proxied"] {
+            let value = http::HeaderValue::from_static("1");
+            request.headers_mut().insert(name, value);
+        }
+        send_direct(node.clone(), request.map(with_keepalives))
+    })
+}
+
+/// Sends a keepalive whenever `body` has been idle for a second. tonic's chunks are whole messages.
+fn with_keepalives(body: Body) -> Body {
+    let message = Message::default().entry("gorums-keep-alive", "0").bytes();
+    let keepalive = Bytes::from([&[0, 0, 0, 0, message.len() as u8], &message[..]].concat());
+
+    let frames = unfold((body, keepalive), async |(mut body, keepalive)| {
+        let next = timeout(SECOND, body.frame()).await;
+        let frame = next.unwrap_or_else(|_| Some(Ok(Frame::data(keepalive.clone()))))?;
+        Some((frame, (body, keepalive)))
     });
-    messages.boxed()
+    Body::new(StreamBody::new(frames))
 }
