@@ -214,8 +214,8 @@ impl Server {
     /// An HTTP/2 proxy answers pings itself. A gorums-rs client behind one therefore sends
     /// keepalives on its node stream, and loses the stream if it is silent for
     /// `interval + timeout`. The same holds for a [direct stream](crate::guide::nodes#transports).
-    /// That also ends if the server cannot read it for as long, because its client has exceeded its
-    /// credit while the server is short of memory.
+    /// That also ends if the server has no room to read it for as long, as can happen if requests
+    /// cross the credit that a server takes back when it is short of memory.
     ///
     /// For plain gRPC, Go and `legacy_protocol`, only a proxy's timeouts apply. nginx answers no
     /// ping while a reply waits for its client, so a client can lose its call if a large reply
@@ -321,7 +321,9 @@ impl Server {
     /// clients. Their new calls fail after the grace period, and their reply streams end.
     ///
     /// The server closes an aged connection one grace period after its last read or write, and any
-    /// proxy may then discard buffered replies. Give the slowest client enough `grace`.
+    /// proxy may then discard buffered replies. Give the slowest client enough `grace`. After the
+    /// last write of a direct stream, its client has that period or the stall timeout, whichever is
+    /// longer, to read the replies in the network's buffers.
     pub fn max_connection_age(mut self, age: Duration) -> Self {
         self.max_connection_age = timer_or(age, Duration::MAX);
         self.transport = self.transport.max_connection_age(self.max_connection_age);

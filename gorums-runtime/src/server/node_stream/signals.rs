@@ -101,7 +101,7 @@ impl UnreadLimit {
     pub(super) fn poll(&mut self, received_at: Instant, cx: &mut Context<'_>) -> Poll<Status> {
         ready!(self.0.poll(received_at, cx));
         Poll::Ready(Status::aborted(format!(
-            "the client has exceeded its credit, and the server had no room to read on for {:?}",
+            "the server has had no room to read the stream for {:?}; look for a handler that blocks, or raise Server::memory_budget",
             self.0.timeout()
         )))
     }
