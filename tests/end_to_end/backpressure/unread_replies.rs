@@ -97,8 +97,8 @@ async fn read(replies: &mut Streaming<StreamMessage>) -> (Vec<StreamMessage>, St
 /// The first replica in memory.
 async fn first_node(cluster: &Cluster) -> Node {
     let numbered = cluster.numbered(1).await;
-    let mut nodes = numbered.configuration().nodes();
-    nodes.next().expect("a node")
+    let configuration = numbered.configuration();
+    configuration.nodes().next().expect("a node").clone()
 }
 
 /// A server of one replica over TCP.
@@ -391,7 +391,7 @@ async fn node_stream_stall_is_detected_for_any_reply_size() {
         let builder = builder.endpoint(|_, endpoint| endpoint.initial_stream_window_size(1000));
         let numbered = connect_to(builder, Count(1)).await;
         let configuration = numbered.configuration();
-        let channel = configuration.nodes().next().expect("a node").channel();
+        let node = configuration.nodes().next().expect("a node").clone();
         let replies = unread(node, 1..=replies, size, false).await;
         let mut replies = replies.expect("a stream");
         tokio::time::sleep(2 * timeout).await;
