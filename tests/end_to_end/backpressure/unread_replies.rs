@@ -20,6 +20,8 @@ use tests::register::ReadRequest;
 use tests::spec::{Count, state};
 use tests::wire::StreamMessage;
 use tests::{settle, soon};
+use tonic::body::Body;
+use tonic::codegen::http;
 use tonic::codegen::http::uri::PathAndQuery;
 use tonic::{Code, Status, Streaming};
 use tower::util::BoxService;
@@ -27,6 +29,8 @@ use tower::util::BoxService;
 use crate::wire::raw_client::direct_channel;
 
 const MIB: usize = 1024 * 1024;
+
+type Channel = BoxService<http::Request<Body>, http::Response<Body>, Status>;
 
 /// A request for a reply of `size` bytes.
 fn sized(number: u64, size: usize) -> Request {
@@ -48,7 +52,7 @@ async fn unread(
     let request = move |number| sized(number, size);
     unread_of(
         "numbered.Numbered.Call",
-        node,
+        channel(node),
         requests,
         request,
         half_closed,
@@ -56,10 +60,18 @@ async fn unread(
     .await
 }
 
+/// Returns a channel whose node streams have the carrier of this test run.
+fn channel(node: Node) -> Channel {
+    match tests::has_direct_streams() {
+        true => BoxService::new(direct_channel(node)),
+        false => BoxService::new(node.channel()),
+    }
+}
+
 /// Like [`unread`], for any method. `request` builds each request from its number.
 async fn unread_of<M: Message>(
     method: &'static str,
-    node: Node,
+    channel: Channel,
     requests: impl IntoIterator<Item = u64, IntoIter: Send + 'static>,
     request: impl Fn(u64) -> M + Send + 'static,
     half_closed: bool,
@@ -71,10 +83,6 @@ async fn unread_of<M: Message>(
     let rest = futures::stream::pending().take(usize::from(!half_closed));
     let request = tonic::Request::new(requests.chain(rest));
 
-    let channel = match tests::has_direct_streams() {
-        true => BoxService::new(direct_channel(node)),
-        false => BoxService::new(node.channel()),
-    };
     let mut grpc = tonic::client::Grpc::new(channel);
     grpc.ready().await.expect("connected");
     let path = PathAndQuery::from_static("/stream.Gorums/NodeStream");
@@ -168,7 +176,13 @@ async fn stalled_stream_is_closed_after_the_stall_timeout() {
         tokio::time::sleep(2 * timeout).await;
         let (read, end) = soon("the end of the replies", read(&mut replies)).await;
         assert!(read.len() < 10, "{} replies were kept", read.len());
-        assert_eq!(end.code(), Code::ResourceExhausted, "{end}");
+
+        // The socket of a direct stream is blocked too, so the status cannot be sent.
+        let expected = match tests::has_direct_streams() {
+            true => Code::Unavailable,
+            false => Code::ResourceExhausted,
+        };
+        assert_eq!(end.code(), expected, "{end}");
     }
 }
 
@@ -182,7 +196,7 @@ async fn unread_replies_of_a_removed_member_are_freed() {
     let node = systems.system(two).configuration().node(one);
     let node = node.expect("a member");
     let method = "register.Register.ReadAgreed";
-    let replies = unread_of(method, node, 1..=30, |_| ReadRequest {}, false).await;
+    let replies = unread_of(method, channel(node), 1..=30, |_| ReadRequest {}, false).await;
     let mut replies = replies.expect("a stream");
     // The first replies are on their way.
     settle().await;
@@ -296,7 +310,13 @@ async fn unexpectedly_large_replies_beyond_the_memory_budget_fail_only_their_cal
         ..sized(number, 3 * MIB)
     };
     let node = first_node(&cluster).await;
-    let replies = unread_of("numbered.Numbered.Call", node, 1..=10, request, true);
+    let replies = unread_of(
+        "numbered.Numbered.Call",
+        channel(node),
+        1..=10,
+        request,
+        true,
+    );
     let mut replies = replies.await.expect("a stream");
     settle().await;
     cluster.gate.open();
@@ -391,8 +411,9 @@ async fn node_stream_stall_is_detected_for_any_reply_size() {
         let builder = builder.endpoint(|_, endpoint| endpoint.initial_stream_window_size(1000));
         let numbered = connect_to(builder, Count(1)).await;
         let configuration = numbered.configuration();
-        let node = configuration.nodes().next().expect("a node").clone();
-        let replies = unread(node, 1..=replies, size, false).await;
+        let http2 = BoxService::new(configuration.nodes().next().expect("a node").channel());
+        let request = move |number| sized(number, size);
+        let replies = unread_of("numbered.Numbered.Call", http2, 1..=replies, request, false).await;
         let mut replies = replies.expect("a stream");
         tokio::time::sleep(2 * timeout).await;
         let (_, end) = soon("the end of the replies", read(&mut replies)).await;

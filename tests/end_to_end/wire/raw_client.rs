@@ -7,7 +7,7 @@ use std::future::ready;
 use std::time::Duration;
 
 use futures::stream::{BoxStream, unfold};
-use futures::{Stream, StreamExt, TryStreamExt};
+use futures::{Stream, StreamExt, TryFutureExt, TryStreamExt};
 use gorums_runtime::simulation::send_direct;
 use gorums_runtime::testing::Replicas;
 use gorums_runtime::{Node, NodeId};
@@ -172,7 +172,14 @@ pub(crate) fn direct_channel(
             let value = http::HeaderValue::from_static("1");
             request.headers_mut().insert(name, value);
         }
-        send_direct(node.clone(), request.map(with_keepalives))
+
+        // The response keeps the node connected, as that of a node's channel does.
+        let node = node.clone();
+        let responding = send_direct(node.clone(), request.map(with_keepalives));
+        responding.map_ok(|response| {
+            let hold = move |_: &Frame<Bytes>| drop(node.clone());
+            response.map(|body| Body::new(body.inspect_frame(hold)))
+        })
     })
 }
 
