@@ -220,6 +220,9 @@ async fn a_committed_write_is_not_retried_when_its_leader_catches_up_by_snapshot
     let [isolated, majority @ ..] = [old, other, other % 3 + 1].map(|id| NodeId::new(id as u32));
     tokio::time::sleep(SECOND).await;
 
+    // This opens the streams for entries, which cannot be opened over a cut link.
+    cluster.put(old, GROUP, "key", "first").await;
+
     // The followers get A, but the leader never learns that.
     for follower in majority {
         cluster.systems.cut(follower, isolated);
