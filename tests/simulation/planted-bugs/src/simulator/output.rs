@@ -202,7 +202,7 @@ fn a_panic_in_a_task_is_shrunk_to_one_crash() {
 fn a_failure_that_does_not_repeat_is_reported_with_its_own_events() {
     static HAS_FAILED: AtomicBool = AtomicBool::new(false);
     let output = output_of(&[], || {
-        Simulation::seeds(1..2, |_| {
+        Simulation::seeds(2..3, |_| {
             with_start_hook(|_, disk| {
                 if !disk.load().is_empty() && !HAS_FAILED.swap(true, Ordering::Relaxed) {
                     facts::note("rolls a six");
