@@ -209,8 +209,8 @@ pub enum Transport {
     Grpc,
 }
 
-/// The protocol beneath a node stream. The two ends [choose](crate::guide::nodes#transports) it when
-/// they connect.
+/// The protocol beneath a node stream. The two ends [choose](crate::guide::nodes#transports) it
+/// when they connect.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub enum Carrier {

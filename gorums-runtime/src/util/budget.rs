@@ -17,7 +17,8 @@
 //! | `Grants` | like `Unread`, up to 128 − all grants | 64 | 64 |
 //! | `Cache` | like `Unread`, up to 16 − all caches | 8 | 16 |
 //!
-//! The last column assumes no windows, grants or caches. No threshold makes an account full below 256 KiB.
+//! The last column assumes no windows, grants or caches. No threshold makes an account full below
+//! 256 KiB.
 //! A waiter checks again when its own account shrinks, and with every 4 MiB that others free.
 
 use std::sync::Arc;

@@ -72,8 +72,8 @@ async fn call(manager: &Manager) -> Option<Carrier> {
     node.carrier()
 }
 
-/// Returns the carrier of a manager's calls, which must share one connection, whether the manager is
-/// lazy or not.
+/// Returns the carrier of a manager's calls, which must share one connection, whether the manager
+/// is lazy or not.
 async fn carrier(
     server: impl Fn() -> Server,
     client: impl Fn(ManagerBuilder) -> ManagerBuilder,

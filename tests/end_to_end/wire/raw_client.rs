@@ -161,8 +161,8 @@ async fn open_direct(node: Node, request: Requests) -> Result<Replies, Status> {
     }))
 }
 
-/// Returns a channel that sends each request as a direct stream, with the headers and keepalives that
-/// this needs.
+/// Returns a channel that sends each request as a direct stream, with the headers and keepalives
+/// that this needs.
 pub(crate) fn direct_channel(
     node: Node,
 ) -> impl Service<http::Request<Body>, Response = http::Response<Body>, Error = Status, Future: Send>

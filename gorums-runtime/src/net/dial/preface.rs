@@ -49,9 +49,9 @@ pub(crate) struct PrefacedIo {
 }
 
 impl PrefacedIo {
-    /// Sends the client's `opening`, and waits for the server's SETTINGS. h2 then learns the limit on
-    /// concurrent streams before it opens one. A stream over that limit would be refused, and could
-    /// not be retried.
+    /// Sends the client's `opening`, and waits for the server's SETTINGS. h2 then learns the limit
+    /// on concurrent streams before it opens one. A stream over that limit would be refused, and
+    /// could not be retried.
     pub(super) async fn handshake(
         connection: BoxedConnection,
         opening: &OpeningBytes,

@@ -48,7 +48,8 @@ pub(crate) struct ClosePolicy {
     /// incomplete.
     pub(crate) stopping: CancellationToken,
     pub(crate) memory: Arc<MemoryBudget>,
-    /// Max duration of the TLS handshake and the preface, and of a direct stream until it is accepted.
+    /// Max duration of the TLS handshake and the preface, and of a direct stream until it is
+    /// accepted.
     pub(crate) handshake_timeout: Duration,
     /// Max time that a write may stay blocked, or its bytes in the socket of a closed connection.
     pub(crate) stall_timeout: Duration,

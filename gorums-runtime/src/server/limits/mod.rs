@@ -175,8 +175,9 @@ impl StreamLimits {
     /// If this cuts off a plain gRPC reply, other clients than this crate's may report `Internal`
     /// instead.
     ///
-    /// Over HTTP/2, progress is measured by the client's flow-control window. A [`Server`](crate::Server)
-    /// also closes a connection whose socket accepts no data for `timeout`.
+    /// Over HTTP/2, progress is measured by the client's flow-control window. A
+    /// [`Server`](crate::Server) also closes a connection whose socket accepts no data for
+    /// `timeout`.
     pub fn stall_timeout(mut self, timeout: Duration) -> Self {
         self.stall_timeout = timer_or(timeout, Self::new().stall_timeout);
         self

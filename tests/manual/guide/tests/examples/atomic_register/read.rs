@@ -70,7 +70,8 @@ async fn assert_reads_never_go_back(read_size: usize, write_size: usize) -> crat
                 links[index].set_delay(Duration::from_millis(millis));
             }
 
-            // A keepalive that is still on its way has the previous delay, and would hold up the read.
+            // A keepalive that is still on its way has the previous delay, and would hold up the
+            // read.
             storage.collect(key()).all().await?;
 
             let returned = read(&nodes, &quorums, key()).await?;
