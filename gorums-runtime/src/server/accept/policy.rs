@@ -15,6 +15,9 @@ use crate::observe::metrics::ServerMeter;
 use crate::rpc::{Deadline, DeadlineTimer};
 use crate::util::{MemoryBudget, WarningLimits};
 
+/// The default limit of hyper 1 on the headers of a request.
+pub(super) const DEFAULT_MAX_HEADER_BYTES: u32 = 16 * 1024;
+
 pub(super) type Cancelled = Pin<Box<WaitForCancellationFutureOwned>>;
 
 /// The two events that close a connection whose handshakes are incomplete.

@@ -7,6 +7,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt, duplex};
 use tonic::service::Routes;
 use tonic::transport::Server;
 
+use super::policy::DEFAULT_MAX_HEADER_BYTES;
 use super::{AcceptedConnection, ClosePolicy, ServerConnection};
 use crate::net::flow::{Announced, TAG_HEADER_BYTES};
 use crate::net::io::{PREFACE, Setting, Window, frame_len};
@@ -18,9 +19,6 @@ use crate::net::io::{PREFACE, Setting, Window, frame_len};
 /// cannot tell that from a broken connection. The surplus streams must not wait either: the streams
 /// ahead of them may never end, and their unread data could fill the connection's window.
 const MIN_ENFORCED_STREAMS: u32 = 100;
-
-/// The default limit of hyper 1 on the headers of a request.
-pub(super) const DEFAULT_MAX_HEADER_BYTES: u32 = 16 * 1024;
 
 /// More than a server writes before its first response.
 const PIPE_BYTES: usize = 1024;
