@@ -250,8 +250,8 @@ async fn server_that_freezes_before_its_head_gets_no_request() {
     fixture.link.reversed().set_paused(true);
 
     let error = call.await.expect("no panic").expect_err("no head");
-    let timeout = ManagerBuilder::DEFAULT_CONNECT_TIMEOUT;
-    assert_eq!(start.elapsed().as_secs(), timeout.as_secs());
+    let head_sent_after = start.elapsed() - ManagerBuilder::DEFAULT_CONNECT_TIMEOUT;
+    assert_eq!(head_sent_after, 2 * MS);
     assert!(
         error.to_string().contains("did not open a stream"),
         "{error}"
