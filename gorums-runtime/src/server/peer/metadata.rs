@@ -16,7 +16,7 @@ use crate::wire::{RawMetadata, replace_entries};
 /// The limit on the entries of a call whose map is kept.
 const MAX_ENTRIES_BYTES: usize = 2048;
 
-/// The limit on the maps of one stream. It suffices for some 200 concurrent handlers.
+/// The limit on the maps of one stream.
 const MAX_KEPT_BYTES: usize = 512 * 1024;
 
 /// The size of a header map's slot, apart from its text.
