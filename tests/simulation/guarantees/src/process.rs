@@ -316,7 +316,7 @@ impl Setup<'_> {
         if self.world.has(Feature::LegacyProtocol) {
             builder = builder.legacy_protocol();
         }
-        if !self.world.has(Feature::DirectStreams) {
+        if !self.world.has(Feature::DirectStreams) && !self.has_declining_servers() {
             builder = builder.without_direct_streams();
         }
         if !self.world.has(Feature::Credit) {
@@ -359,9 +359,17 @@ impl Setup<'_> {
         builder
     }
 
+    /// Returns whether the servers keep the streams on HTTP/2, although the clients may offer.
+    fn has_declining_servers(&self) -> bool {
+        !self.world.has(Feature::DirectStreams) && self.world.scenario.seed.is_multiple_of(2)
+    }
+
     fn server(&self) -> Server {
         let scenario = &self.world.scenario;
         let mut server = Server::new(self.router()).grace(scenario.grace());
+        if self.has_declining_servers() {
+            server = server.without_direct_streams();
+        }
         if scenario.has(Feature::ConnectionAgeing) {
             let age = Duration::from_millis(self.world.rng().u64(scenario.connection_age_millis()));
             // `configure` also hands the windows and the keepalive over to tonic. It rules out
